@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -102,4 +103,32 @@ func anchors(text string) map[string]bool {
 		names[name.String()] = true
 	}
 	return names
+}
+
+// Error messages and comments name pages by their paths.
+func TestTheSourceNamesPagesThatExist(t *testing.T) {
+	named := regexp.MustCompile(`(?:^|[^\w/])docs/([\w-]+\.md)`)
+	for _, file := range files(t, "..") {
+		if !slices.Contains([]string{".go", ".py", ".h", ".cpp", ".java", ".toml", ".yaml", ".yml", ".sh"}, filepath.Ext(file)) ||
+			strings.HasSuffix(file, "docs_test.go") {
+			continue
+		}
+		for _, found := range named.FindAllStringSubmatch(read(t, file), -1) {
+			assert.FileExists(t, found[1], "%s names it", file)
+		}
+	}
+}
+
+func TestRedirectsLeadFromWhatIsGoneToWhatIsThere(t *testing.T) {
+	exists := func(address string) bool {
+		file, part, _ := strings.Cut(address, "#")
+		_, err := os.Stat(file)
+		return err == nil && (part == "" || anchors(read(t, file))[part])
+	}
+	for line := range strings.Lines(read(t, "redirects.txt")) {
+		if from, to, _ := strings.Cut(strings.TrimSpace(line), " "); from != "#" {
+			assert.False(t, exists(from), "%s exists, so remove its redirect", from)
+			assert.True(t, exists(to), "%s redirects to %s, which is not there", from, to)
+		}
+	}
 }

@@ -93,7 +93,7 @@ func (d *driver) call(target uint32, method string, arguments ...byte) wire.Valu
 	}
 }
 
-// packed is a value of kind 1 of docs/wire.md.
+// packed is a value of kind 1 of pkg/wire/PROTOCOL.md.
 func packed(messagePack ...byte) []byte {
 	b := make([]byte, 16, 16+len(messagePack))
 	b[0], b[8] = 1, byte(len(messagePack)) //nolint:gosec // short

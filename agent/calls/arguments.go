@@ -92,7 +92,7 @@ func (c *Call) failMissing(id yr.ID) {
 func (c *Call) failDependency(o *objects.Object) {
 	v := c.table.objects.Value(o, nil)
 	if !v.Serialized {
-		// The prefix is part of the wire format (docs/wire.md): the C++ SDK reads the ID from it.
+		// The prefix is part of the wire format (pkg/wire/PROTOCOL.md): the C++ SDK reads the ID from it.
 		v.Data = append([]byte("an argument ("+o.ID.String()+") failed: "), v.Data...)
 	}
 	v.Code = yr.DependencyFailed

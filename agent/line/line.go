@@ -14,7 +14,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// The layout; docs/wire.md has it for writers of SDKs.
+// The layout; pkg/wire/PROTOCOL.md has it for writers of SDKs.
 const (
 	headLen  = 12             // u32 bytes that follow, u64 bytes taken from the other end
 	farewell = math.MaxUint32 // in place of the length: the line ends here

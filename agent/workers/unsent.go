@@ -12,7 +12,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Positions on the progress page; see docs/wire.md.
+// Positions on the progress page; see pkg/wire/PROTOCOL.md.
 const (
 	copiesEndOffset   = 24
 	readsCopiesOffset = 32

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A command provider whose machines are processes on the master, for trying pools out. See docs/pools-command.md.
+# A command provider whose machines are processes on the master, for trying pools out. See docs/pools.md.
 #
 #   local.sh DIRECTORY [OPTION OF yr start]... start NAME | stop NAME | list
 set -euo pipefail

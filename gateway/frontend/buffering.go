@@ -1,6 +1,6 @@
 package frontend
 
-// Decides which bodies the node buffers, so that a slow visitor holds no slot. See docs/web-traffic.md.
+// Decides which bodies the node buffers, so that a slow visitor holds no slot. See docs/deploy-an-existing-project.md.
 
 import (
 	"errors"

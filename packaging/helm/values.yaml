@@ -104,7 +104,7 @@ agents:
   tolerations: []
   affinity: {}
 
-# Agents that are started when work waits, and removed when they are idle; see docs/pools-kubernetes.md.
+# Agents that are started when work waits, and removed when they are idle; see docs/pools.md.
 # A pool uses the values of agents that it does not set.
 pools: {}
 #  gpu:

@@ -1,5 +1,5 @@
 // Package portable is plain data as functions of every language read it: one
-// MessagePack value, kind 1 of the serialised values of docs/wire.md.
+// MessagePack value, kind 1 of the serialised values of pkg/wire/PROTOCOL.md.
 //
 //	nil                             None
 //	bool, integers, floats, string  the same

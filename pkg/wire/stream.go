@@ -4,7 +4,7 @@ import "yr/pkg/yr"
 
 // Streams: endpoints are opened under a number of the session's choice, producers send
 // blocks of elements within what they were granted, consumers are told where in shared
-// memory the next elements lie. docs/wire.md has the layout.
+// memory the next elements lie. pkg/wire/PROTOCOL.md has the layout.
 
 // The frames of streams.
 const (

@@ -1,6 +1,6 @@
 // Package wire is the byte layout of the SDK connection: frames in, frames out.
 //
-// docs/wire.md is the layout written down; testdata/wire holds vectors that this
+// pkg/wire/PROTOCOL.md is the layout written down; testdata/wire holds vectors that this
 // package and every SDK encode and decode to the byte. The package does no I/O
 // and keeps no state. Decoded structs alias the buffer they were decoded from:
 // whoever keeps a part longer than the buffer copies it.
@@ -23,7 +23,7 @@ const OldestVersion = 1
 // Magic opens every HELLO: "YRW1" read as a little-endian u32.
 const Magic = 0x31575259
 
-// The stated limits of the layout. docs/wire.md lists them for SDK writers.
+// The stated limits of the layout. pkg/wire/PROTOCOL.md lists them for SDK writers.
 const (
 	HeaderLen       = 16
 	MaxBody         = 16 << 20

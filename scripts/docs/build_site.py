@@ -1,7 +1,7 @@
 """make docs: builds the manual into build/docs/site, which needs neither a server nor a network.
 
 The Markdown files are written for reading in the repository. This script copies them and the files that they link to,
-derives the navigation from docs/README.md, runs Zensical, and checks the links of the result.
+derives the navigation from docs/README.md, runs Zensical, adds the redirects, and checks the links.
 """
 
 from __future__ import annotations
@@ -110,13 +110,41 @@ def copy_page(source: Path, pages: Path) -> list[Path]:
 
 
 def copy_pages(pages: Path) -> None:
-    """Copy docs/README.md and everything that links lead to from there."""
-    pending, copied = [DOCS / "README.md"], set()
+    """Copy docs/README.md, the targets of redirects, and everything that links lead to from there."""
+    pending = [DOCS / "README.md", *((DOCS / new.partition("#")[0]).resolve() for new in redirects().values())]
+    copied = set()
     while pending:
         source = pending.pop()
         if source not in copied:
             copied.add(source)
             pending += copy_page(source, pages)
+
+
+def redirects() -> dict[str, str]:
+    """Return the new address for each old one. Both are relative to docs, and may have an anchor."""
+    lines = (DOCS / "redirects.txt").read_text().splitlines()
+    return dict(line.split() for line in lines if line and not line.startswith("#"))
+
+
+def site_address(address: str) -> str:
+    """Return the address in the built site of a page or section of the repository."""
+    path, mark, anchor = address.partition("#")
+    page = site_path((DOCS / path).resolve())
+    return f"{page.with_name('index.html') if page.name == 'README.md' else page.with_suffix('.html')}{mark}{anchor}"
+
+
+def write_redirects(site: Path) -> None:
+    """Write the script that every page loads, and a page for each removed one, which works without scripts too."""
+    table = {site_address(old): site_address(new) for old, new in redirects().items()}
+    script = f"const REDIRECTS = {json.dumps(table)};\n{(HERE / 'redirects.js').read_text()}"
+    (site / "redirects.js").write_text(script)
+    for old, new in table.items():
+        if "#" not in old:
+            (site / old).write_text(
+                '<!doctype html><meta charset="utf-8"><title>Moved</title><script src="redirects.js"></script>'
+                f'<noscript><meta http-equiv="refresh" content="0; url={new}"></noscript>'
+                f'<a href="{new}">This page has moved.</a>'
+            )
 
 
 def embed_search_worker(site: Path) -> None:
@@ -172,6 +200,7 @@ def main() -> None:
     if subprocess.run([sys.executable, "-m", "zensical", "build", "--strict"], cwd=BUILD, check=False).returncode:
         sys.exit("the site was not built; see the messages above")
     embed_search_worker(BUILD / "site")
+    write_redirects(BUILD / "site")
     if problems := broken_links(BUILD / "site"):
         sys.exit("\n".join(problems))
     print(f"Open {(BUILD / 'site' / 'index.html').as_uri()}")

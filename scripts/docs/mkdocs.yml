@@ -3,6 +3,7 @@ site_name: yr
 docs_dir: pages
 site_dir: site
 extra_css: [site.css]
+extra_javascript: [redirects.js] # build_site.py writes it
 extra:
   generator: false
   polyfills: [no-iframe-worker.js] # this name keeps the offline plugin from loading iframe-worker from the internet

@@ -30,9 +30,9 @@ def test_links_of_the_built_site(tmp_path, html, problems):
 def test_the_menu_has_four_parts_and_needs_every_page():
     index = (build_site.DOCS / "README.md").read_text()
     parts = [title for part in build_site.navigation(index) for title in part]
-    assert parts == ["Contents", "Tutorial", "Guides", "Reference", "Internals"]
-    with pytest.raises(SystemExit, match=r"for: wire\.md$"):
-        build_site.navigation(index.replace("(wire.md)", ""))
+    assert parts == ["Contents", "Start", "Guides", "Reference", "Internals"]
+    with pytest.raises(SystemExit, match=r"for: jobs\.md$"):
+        build_site.navigation(index.replace("(jobs.md)", ""))
 
 
 @pytest.mark.parametrize(

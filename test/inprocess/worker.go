@@ -1,6 +1,6 @@
 package inprocess
 
-// Workers that are goroutines. They speak the frames of docs/wire.md and host one instance each.
+// Workers that are goroutines. They speak the frames of pkg/wire/PROTOCOL.md and host one instance each.
 
 import (
 	"context"

@@ -89,7 +89,7 @@ var (
 	lostStream  = []int{423000, 423005, 423009}
 	retryable   = []int{9010, 421002}
 	lostRequest = []int{3002, 9010}
-	lostHost    = []int{3001} // An actor's process can run on another node than the actor (docs/actor-reference.md).
+	lostHost    = []int{3001} // An actor's process can run on another node than the actor (docs/actors.md).
 )
 
 // allowed has the errors that each kind of work may get when another node than its program's crashes, stops or dies.

@@ -1,6 +1,6 @@
 package sim
 
-// A worker process: it speaks the frames of docs/wire.md, and resumes its session after a crash of the daemon as the SDKs do.
+// A worker process: it speaks the frames of pkg/wire/PROTOCOL.md, and resumes its session after a crash of the daemon as the SDKs do.
 
 import (
 	"bufio"

@@ -135,7 +135,7 @@ func (w *worker) call(construct bool, name, method string, numbers []int) (int, 
 	return 0, nil
 }
 
-// Values of kind 1 (docs/wire.md), as far as they are numbers below 2^16, and arrays of up to 15 of them.
+// Values of kind 1 (pkg/wire/PROTOCOL.md), as far as they are numbers below 2^16, and arrays of up to 15 of them.
 
 const valueHead = 16
 

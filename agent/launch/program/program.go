@@ -1,8 +1,8 @@
 // Package program makes workers that are programs of their own, in whatever language: a
-// command line that speaks the frames of docs/wire.md.
+// command line that speaks the frames of pkg/wire/PROTOCOL.md.
 //
 // The program finds in its environment where to connect and who it is: YR_AGENT_SOCKET,
-// YR_WORKER_ID and YR_WORKER_TOKEN. docs/workers.md tells the rest.
+// YR_WORKER_ID and YR_WORKER_TOKEN. README.md tells the rest.
 package program
 
 import (

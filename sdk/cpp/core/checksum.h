@@ -1,4 +1,4 @@
-// Detects damaged bytes: the CRC-32 of zlib, and connections without TLS whose blocks carry it (docs/wire.md).
+// Detects damaged bytes: the CRC-32 of zlib, and connections without TLS whose blocks carry it (pkg/wire/PROTOCOL.md).
 #pragma once
 
 #include "core/connection.h"

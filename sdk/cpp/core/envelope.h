@@ -1,4 +1,4 @@
-// "Serialised values" of docs/wire.md: the header, the body and the aligned buffers of a value.
+// "Serialised values" of pkg/wire/PROTOCOL.md: the header, the body and the aligned buffers of a value.
 #pragma once
 
 #include "core/wire.h"

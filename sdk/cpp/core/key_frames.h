@@ -1,4 +1,4 @@
-// The bodies of the frames of keys (docs/wire.md). No I/O.
+// The bodies of the frames of keys (pkg/wire/PROTOCOL.md). No I/O.
 #pragma once
 
 #include "core/wire.h"

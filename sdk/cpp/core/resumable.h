@@ -1,5 +1,5 @@
-// Resumable connections to a node on another machine: "Lines" in docs/wire.md, "Sessions from other machines" in
-// docs/http.md.
+// Resumable connections to a node on another machine: "Lines" in pkg/wire/PROTOCOL.md, "Sessions from other machines"
+// in docs/http.md.
 #pragma once
 
 #include "core/connection.h"

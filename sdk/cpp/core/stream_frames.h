@@ -1,4 +1,4 @@
-// The bodies of the frames of streams, and the blocks that hold elements (docs/wire.md). No I/O.
+// The bodies of the frames of streams, and the blocks that hold elements (pkg/wire/PROTOCOL.md). No I/O.
 #pragma once
 
 #include "core/wire.h"

@@ -1,4 +1,4 @@
-// The frames of docs/wire.md. No I/O. Every length that comes from outside is checked: YR_MALFORMED is thrown.
+// The frames of pkg/wire/PROTOCOL.md. No I/O. Every length that comes from outside is checked: YR_MALFORMED is thrown.
 #pragma once
 
 #include <cstring>

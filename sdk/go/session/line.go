@@ -1,6 +1,6 @@
 package session
 
-// The driver's end of a line: a stream of bytes that outlives its TCP connections. See "Lines" in docs/wire.md.
+// The driver's end of a line: a stream of bytes that outlives its TCP connections. See "Lines" in pkg/wire/PROTOCOL.md.
 
 import (
 	"bufio"

@@ -20,7 +20,7 @@ const (
 
 // Worker connects a session with the code that runs tasks.
 type Worker struct {
-	// Page is the progress page of docs/wire.md, which goes with every HELLO. It may be nil.
+	// Page is the progress page of pkg/wire/PROTOCOL.md, which goes with every HELLO. It may be nil.
 	Page *os.File
 	// State is called for each attempt to resume.
 	State func() *wirepb.WorkerState

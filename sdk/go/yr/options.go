@@ -9,7 +9,7 @@ import (
 )
 
 // InvokeOptions say how a function or an instance runs. They have the names, ranges and defaults of
-// Python's yr.InvokeOptions, which docs/options.md explains; a field that is zero has the default.
+// Python's yr.InvokeOptions, whose docstring explains them; a field that is zero has the default.
 type InvokeOptions struct {
 	CPU             float64            // millicores, 300 to 16000; 0: 500
 	Memory          float64            // MB, at least 128; 0: 500

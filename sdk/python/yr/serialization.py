@@ -36,7 +36,7 @@ def register_unpack_hook(hook: Callable[[Any], Any]) -> None:
 
 
 class Serialization:
-    """The bytes of values; ``docs/wire.md`` describes them."""
+    """The bytes of values; ``pkg/wire/PROTOCOL.md`` describes them."""
 
     def serialize(self, value: Any) -> core.Serialized:
         """The value as it is stored. ``to_bytes()`` of the result gives its bytes, ``len()`` their number.

@@ -5,7 +5,7 @@
         span.add_event("paid")
 
 A span begun inside another one is its child. An exception is noted in the span and goes on. If the node records traces
-(docs/tracing.md), spans are part of the trace of the call that runs, and calls made inside them are their children.
+(docs/monitoring.md), spans are part of the trace of the call that runs, and calls made inside them are their children.
 With ``ENABLE_TRACE=true`` in the environment, the SDK's logger writes a line ``trace info {...}`` when a span ends.
 """
 

@@ -1,4 +1,4 @@
-// Device objects by key. docs/devices.md has the rules.
+// Device objects by key. docs/llm-cache.md has the rules.
 #pragma once
 
 #include <future>

@@ -1,4 +1,4 @@
-"""The frames of streams: this codec against the layout of docs/wire.md, and against the vectors that Go reads.
+"""The frames of streams: this codec against the layout of pkg/wire/PROTOCOL.md, and against the vectors that Go reads.
 
 ``python sdk/python/tests/core/test_stream_frames.py`` writes testdata/wire/streams.json.
 """

@@ -1,4 +1,4 @@
-"""The codec against the layout of docs/wire.md, byte for byte, and against bytes from outside."""
+"""The codec against the layout of pkg/wire/PROTOCOL.md, byte for byte, and against bytes from outside."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import vectors
 from yr._core import control, wire
 from yr._core.wire import Call, Failure, FrameError, Place, Task
 
-# Written out by hand from the tables of docs/wire.md.
+# Written out by hand from the tables of pkg/wire/PROTOCOL.md.
 BY_HAND = {
     "call without arguments": "24000000 10 00 0000 0000000000000000"
     "3031323334353637383930303030303030303031 01000000 00000000 0000 0000 0000 01 00",

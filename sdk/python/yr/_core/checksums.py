@@ -1,4 +1,4 @@
-"""A TCP connection whose bytes travel in blocks with checksums. ``docs/wire.md`` has the layout."""
+"""A TCP connection whose bytes travel in blocks with checksums. ``pkg/wire/PROTOCOL.md`` has the layout."""
 
 from __future__ import annotations
 

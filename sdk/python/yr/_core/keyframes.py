@@ -1,4 +1,4 @@
-"""The frames of keys, as docs/wire.md lays them out: pure, like :mod:`.wire`."""
+"""The frames of keys, as pkg/wire/PROTOCOL.md lays them out: pure, like :mod:`.wire`."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """A stream of bytes to a node on another machine, that outlives the connections which carry it.
 
-The other half is ``agent/line``, and ``docs/wire.md`` has the layout. Both ends count what they took, keep what
+The other half is ``agent/line``, and ``pkg/wire/PROTOCOL.md`` has the layout. Both ends count what they took, keep what
 the other may not have, and send that again over the next connection. :class:`Line` is used like a socket.
 """
 

@@ -1,4 +1,4 @@
-"""Values that functions of every language read: MessagePack, kind 1 of the serialised values of docs/wire.md.
+"""Values that functions of every language read: MessagePack, kind 1 of the serialised values of pkg/wire/PROTOCOL.md.
 
 None, bool, int of 64 bits, float, str, bytes, list, tuple, dict and aware datetime travel as such, references as
 an extension type. Hooks give other objects a form here (``yr.serialization``); handles of instances have one that

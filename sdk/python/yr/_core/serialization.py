@@ -1,4 +1,4 @@
-"""Python values to bytes and back: the layout "Serialised values" of docs/wire.md.
+"""Python values to bytes and back: the layout "Serialised values" of pkg/wire/PROTOCOL.md.
 
 Two rules decide how a value is pickled. Exact scalars go to the C pickler alone. Everything else goes
 through :class:`_Pickler`, cloudpickle's, whose overhead is a constant: the C pickler handles builtin

@@ -1,4 +1,4 @@
-"""The frames of streams, byte for byte as docs/wire.md lays them out.
+"""The frames of streams, byte for byte as pkg/wire/PROTOCOL.md lays them out.
 
 Pure, like :mod:`wire`. Elements travel in blocks: all sizes first, then all bytes, so that Python packs and
 splits hundreds of them with a few calls.

@@ -1,4 +1,4 @@
-"""The frames of the SDK connection, byte for byte as docs/wire.md lays them out.
+"""The frames of the SDK connection, byte for byte as pkg/wire/PROTOCOL.md lays them out.
 
 This module is pure: bytes in, bytes or plain values out, no I/O. The hot paths (``Runtime.invoke``,
 the parse loop, the executor) inline these layouts with the same ``Struct`` objects; everything else

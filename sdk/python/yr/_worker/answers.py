@@ -1,6 +1,6 @@
 """How a worker answers: callers in Python get pickles, callers in other languages what those can read.
 
-The arguments tell which caller it is: see "Values between languages" in docs/wire.md.
+The arguments tell which caller it is: see "Values between languages" in pkg/wire/PROTOCOL.md.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ import time
 from yr._core import wire
 from yr._core.session import Session
 
-# Positions on the page; see docs/wire.md.
+# Positions on the page; see pkg/wire/PROTOCOL.md.
 _DAEMON_READS, _END_WORD, _START, _LIMIT = 32, 3, 64, 4096
 _KIND, _VALUES = slice(4, 6), slice(36, 44)  # of a frame: its type and flags, and the number and kind of its values
 _PLAIN = wire.result(bytes(20), [(b"", ())])  # one inline value without references

@@ -30,7 +30,7 @@ local: Any = None  # replaces the node under yr.testing
 
 
 class ActorError(YRRuntimeError):
-    """A call of an actor has failed; ``code`` says how (docs/actor-reference.md)."""
+    """A call of an actor has failed; ``code`` says how (docs/actors.md)."""
 
 
 class _Connection(http.KeptConnection):

@@ -1,4 +1,4 @@
-"""An fsspec file system for ``yr://`` paths, whose files are durable keys. See docs/files.md."""
+"""An fsspec file system for ``yr://`` paths, whose files are durable keys. See docs/datasystem.md."""
 
 from __future__ import annotations
 

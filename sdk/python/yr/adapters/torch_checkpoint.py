@@ -1,4 +1,4 @@
-"""A writer and a reader for ``torch.distributed.checkpoint``. See docs/torch-checkpoints.md.
+"""A writer and a reader for ``torch.distributed.checkpoint``. See docs/llm-cache.md.
 
 Each rank writes the raw bytes of its tensors as one stream. The coordinator then writes torch's metadata, and commits
 the checkpoint with one key.

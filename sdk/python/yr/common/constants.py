@@ -1,4 +1,4 @@
-"""The timeout that is none, and the kinds of serialised values, which docs/wire.md describes."""
+"""The timeout that is none, and the kinds of serialised values, which pkg/wire/PROTOCOL.md describes."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Device objects: keys whose bytes come from the memory of accelerators and go there.
 
 A call takes up to 10 000 keys, all on one device. It returns the keys for which it failed, and raises
-``RuntimeError`` with the reason if that is all of them. ``docs/devices.md`` has the rules.
+``RuntimeError`` with the reason if that is all of them. ``docs/llm-cache.md`` has the rules.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Runs tasks and actors in a test's own process, on a clock that skips. docs/testing-tasks.md tells more.
+"""Runs tasks and actors in a test's own process, on a clock that skips. docs/replay.md tells more.
 
     def test_a_trial_ends(yr_sim):
         yr_sim.replace(charge, lambda user: "paid")

@@ -1,4 +1,4 @@
-/* Device objects: keys whose bytes lie in the memory of accelerators. In libyr-devices.so; docs/devices.md has the
+/* Device objects: keys whose bytes lie in the memory of accelerators. In libyr-devices.so; docs/llm-cache.md has the
  * rules.
  *
  * The environment variable YR_DEVICE chooses the driver, which is loaded at the first call: "cuda", "ascend" or "host".

@@ -110,7 +110,7 @@ YR_C_API yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_by
 YR_C_API yr_code yr_key_swap(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
                              const yr_key_options *options, int64_t timeout_ms, int *applied, uint64_t *version);
 
-/* An attempt at an increment. All attempts with one caller and sequence count once together (docs/wire.md). */
+/* An attempt at an increment. All attempts with one caller and sequence count once together (pkg/wire/PROTOCOL.md). */
 typedef struct yr_attempt {
     uint64_t caller;   /* random; 0: the increment is never repeated */
     uint64_t sequence; /* grows with each new increment of the caller */

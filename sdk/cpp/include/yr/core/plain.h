@@ -1,4 +1,4 @@
-/* Values of every kind ("Serialised values" of docs/wire.md), for SDKs that read MessagePack and bytes only.
+/* Values of every kind ("Serialised values" of pkg/wire/PROTOCOL.md), for SDKs that read MessagePack and bytes only.
  *
  * Python pickles what it puts and returns, since it cannot know who will read it. Plain data is read from such a
  * pickle here; nothing in it is ever run. These functions need no session, and any thread may call them.

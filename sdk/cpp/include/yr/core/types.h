@@ -76,7 +76,7 @@ typedef struct yr_setting {
 /* How the body of a value is encoded. The core does not look into bodies. */
 enum {
     YR_KIND_NONE = 0,    /* plain bytes that were stored without an envelope */
-    YR_KIND_MSGPACK = 1, /* "Values between languages" in docs/wire.md */
+    YR_KIND_MSGPACK = 1, /* "Values between languages" in pkg/wire/PROTOCOL.md */
     YR_KIND_PICKLE = 2,  /* only Python reads it */
     YR_KIND_BYTES = 3,   /* Python's memoryview and bytearray are read as this too */
     YR_KIND_VIEW = 4     /* for writing: bytes that Python reads in place, as a memoryview */
