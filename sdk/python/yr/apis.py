@@ -128,6 +128,7 @@ def finalize() -> None:
     """Disconnect: instances of this job end, but for detached ones, and its objects go.
 
     Does nothing when not initialised, and in a worker. ``yr.init`` may be called again.
+    It waits up to 10 s for the workers to end.
     """
     with global_runtime.lock:
         runtime = core.current()

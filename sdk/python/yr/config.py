@@ -77,7 +77,8 @@ class Config:
         is_driver: False in workers; ``YR_APP_MODE=true`` makes it False.
         log_level: name or number; ``YR_LOG_LEVEL``, else ``WARNING``.
         invoke_timeout: seconds, for reading an HTTP answer.
-        local_mode: run in threads of this process, without a cluster and without serialising anything.
+        local_mode: run in threads of this process, without a cluster and without serialising anything. The calls
+            of an instance keep their order, and its constructor has run when ``invoke`` returns.
         code_dir: where a worker finds code.
         connection_nums: at least 1.
         recycle_time: seconds, above 0 and up to 300: how long an idle stateless worker stays.
@@ -121,8 +122,10 @@ class Config:
         temporary: True always starts a temporary cluster, and False never does. None starts one if it finds no cluster.
         start_args: more options of ``yr start`` for the temporary cluster, such as ``["--resource", "ssd=1"]``.
         runtime_env: what ``InvokeOptions.runtime_env`` is, for functions and instances that say nothing else.
-        log_to_driver: print here what the workers print, on all nodes.
-        dedup_logs: with ``log_to_driver``, merge lines that several workers print within 5 s.
+        log_to_driver: print here what the workers print, on all nodes. ``yr.finalize`` spends up to 5 s printing what
+            is left. A restart of the daemon neither loses nor repeats lines.
+        dedup_logs: with ``log_to_driver``, merge lines that several workers print within 5 s. Lines that differ in a
+            digit, and lines that one process repeats, are printed as they are.
         auth_token: the cluster's token; ``YR_JWT_TOKEN``.
         edition: which defaults the program gets; else ``YR_EDITION``, else that in its project's ``[tool.yr]``.
     """

@@ -177,7 +177,8 @@ class ObjectRef(AnyArgument[T_co]):
         """Have ``callback()`` called once, on a thread of the runtime, when nothing refers to the object any more.
 
         References in other processes, in unfinished calls and inside other objects count. So does one in the
-        callback itself, which would then never run. Nothing is called after ``yr.finalize``.
+        callback itself, which would then never run. Nothing is called after ``yr.finalize``. An argument that is
+        kept for recomputing a lost result is not free yet. Local mode does not offer this method.
 
         Raises:
             ValueError: the object is not a put, a result or an item of this process.

@@ -381,6 +381,7 @@ def task(
         image: the image of the container in which it runs.
         env: variables of its workers, as a dict or as names of this program's variables. They are stored encrypted.
         strict: it fails where it would otherwise warn that it may not replay correctly. On from edition 0.5.
+            ``YR_STRICT=0`` in the program that declares the task turns that default off.
         nested_steps: records the steps and waits inside of steps and of agents' tools. On from edition 0.5. Without it
             such steps are plain functions, and a lost undo or a shared key is reported unless this is ``False``.
         no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.

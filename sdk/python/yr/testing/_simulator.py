@@ -42,7 +42,8 @@ class _Crash:
 class Simulator:
     """Within ``with``, ``yr.tasks`` and ``yr.actors`` use this process in place of a cluster.
 
-    Tasks run while the test waits for a result, asks for a status, calls an actor or skips time.
+    Tasks run while the test waits for a result, asks for a status, calls an actor or skips time. They have the edition
+    of the test's project. An actor class is registered at its first use.
 
     ``Run.result`` raises ``Stuck`` if there will be no result, or after 1000 jumps of the clock. Its timeout counts
     simulated time. The simulated clock drives the waits of ``yr.tasks``, the timers of a task's event loop, retries,
