@@ -1,5 +1,13 @@
 // Package multinode serves the Python package multinode: its control plane, and as much of a Docker engine as its deployments
 // need. It checks keys itself, because the client recognizes errors by their text.
+//
+// `yr multinode login` writes ~/.multinode/config.json. `multinode login` does too, given the URL that `yr status`
+// shows and the cluster's token as the API key. `yr multinode --` sets DOCKER_HOST=tcp://HOST:8888/multinode/docker.
+// An upload leaves out .git, .venv and __pycache__.
+//
+// An execution reserves at least 0.3 cores and 128 MiB, and a container runs one execution at a time. `yr tasks retry`
+// starts a new invocation, because the client detects a failure by counting executions. The client's list() returns
+// invocation_ids and next_offset.
 package multinode
 
 import (

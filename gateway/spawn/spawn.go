@@ -1,5 +1,10 @@
 // Package spawn is the proxy for the SDKs of eigr's Spawn, and calls them back as hosts of workloads/actors. Its ports are on
-// loopback, because the SDKs cannot send a token.
+// loopback, because the SDKs cannot send a token. A busy port is skipped.
+//
+// A registration does not say where its program listens, so the node infers that from the port at which it arrives.
+//
+// Besides what docs/spawn.md lists, it serves tags, metadata, init actions and the built-in get. The SDKs were tried
+// with their own examples (Python, Go) or tests (Java, and Node under Bun).
 package spawn
 
 import (

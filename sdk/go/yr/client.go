@@ -27,10 +27,15 @@
 // What a function returns as something else, an object of a class for one, is an error with
 // the code [Deserialization].
 //
+// The tag "-" leaves a field out. Nil slices and maps are sent as empty ones. A value must fit its type: 300 does not
+// fit a uint8, nor text an int. A contiguous NumPy array of numbers is read as a slice. A parameter of the type
+// [Future] gets the reference itself, and not its value.
+//
 // # Errors
 //
 // Every error has a public code, which errors.Is finds: errors.Is(err, yr.ResourceConfigError).
-// What a function raised is an [Exception].
+// What a function raised is an [Exception]. errors.Is also finds an error that a Go function has returned or
+// wrapped, by its type and text.
 //
 // # Contexts
 //
@@ -38,7 +43,8 @@
 // and a deadline is the call's own. Other methods stop waiting.
 //
 // All types may be used by many goroutines at once. A client outlives a crash of its node's
-// daemon: calls wait until it is back, and lose nothing.
+// daemon: calls wait until it is back, and lose nothing. On a machine without a node, the connection may be broken
+// for 15 s without a loss. A function that waits for its own calls lends them its CPU.
 package yr
 
 import (

@@ -38,7 +38,11 @@ func (r *Ref) ObjectID() core.ID { return r.o.id }
 
 func (r *Ref) String() string { return r.o.name }
 
-// Release gives the reference back. The Ref is not to be used any more.
+// Release gives the reference back now, and not at garbage collection. The Ref is not to be used any more. The node
+// learns of a release within a second.
+//
+// A result from another node stays in memory until it is released, so that it outlives that node. An object with a
+// [View] stays in memory too. Other objects are spilled to disk when shared memory is short.
 func (r *Ref) Release() {
 	r.cleanup.Stop()
 	r.c.objects.drop(r.o)

@@ -35,7 +35,7 @@ class YrFileSystem(AbstractFileSystem):
 
     A write has failed if its file is closed for an exception that goes on: by ``with``, in ``finally``, or in an
     ``except`` that always raises. An exception from before the file was opened does not count. When the cluster
-    cannot answer, calls raise an ``OSError`` with ``EIO``.
+    cannot answer, calls raise an ``OSError`` with ``EIO``, also ``exists`` and ``find``.
 
     Files are stored in parts of 8 MiB. A writer renews a lease in the background, so it may take any time. After an
     hour without a renewal, later writes of the tenant delete its parts, and a writer that was only suspended then

@@ -16,6 +16,7 @@ namespace YR {
 ///
 /// A key has 1 to 1024 letters, digits and ~.-/_!@#%^&*()+=:; and a value at least one byte (else code 1001).
 /// Reads wait `timeout` seconds for keys that do not exist yet (0: not at all, -1: for ever), then throw code 4005.
+/// For ever is 49 days. A worker that waits gives its CPU share to other calls meanwhile.
 class KVManager {
 public:
     static KVManager &Singleton();

@@ -25,6 +25,7 @@ struct Element {
 };
 
 /// The settings of a stream. All of its producers must use the same settings.
+/// Names of streams and subscriptions are made of letters, digits and ~.-/_!@#%^&*()+=:; as keys are.
 struct ProducerConf {
     int64_t delayFlushTime = 5;          ///< ignored: an element leaves within a millisecond
     int64_t pageSize = 1 << 20;          ///< a multiple of 4 KiB, up to 16 MiB
