@@ -5,10 +5,12 @@ from __future__ import annotations
 import _thread
 import mmap
 import os
+from pathlib import Path
 from typing import Any
 
 import pytest
 from yr._core import copying
+from yr._core.memory import Mapping
 
 SOURCE = memoryview(os.urandom((8 << 20) + 3))
 
@@ -26,11 +28,31 @@ def test_every_byte_arrives_and_no_other_changes(size: int) -> None:
     assert to == b"\0" + SOURCE[:size] + b"\0"
 
 
-@pytest.mark.parametrize("offset", [0, 64, copying.COLD_STEP - 1])
+@pytest.mark.parametrize("offset", [0, 64, copying.HUGE_PAGE - 1])
 def test_cold_pages_get_every_byte_and_no_other_changes(offset):
     to = memoryview(mmap.mmap(-1, 16 << 20))
     copying.copy(to[offset : offset + len(SOURCE)], SOURCE, cold=True)
     assert to.tobytes() == (bytes(offset) + SOURCE).ljust(len(to), b"\0")
+
+
+def test_huge_pages_take_no_memory_outside_the_range():
+    size, offset = 32 << 20, (2 << 20) + 64
+    fd = os.memfd_create("segment")
+    try:
+        os.ftruncate(fd, size)
+        mapping = Mapping(fd, size, True)
+        to = memoryview(mapping.array(0, size)).cast("B")
+        copying.copy(to[offset : offset + len(SOURCE)], SOURCE, cold=True)
+        if "[always]" not in shared_huge_pages() and "[within_size]" not in shared_huge_pages():
+            assert os.fstat(fd).st_blocks * 512 <= len(SOURCE) + 2 * mmap.PAGESIZE
+        assert os.pread(fd, size, 0) == (bytes(offset) + SOURCE).ljust(size, b"\0")
+    finally:
+        os.close(fd)
+
+
+def shared_huge_pages():
+    setting = Path("/sys/kernel/mm/transparent_hugepage/shmem_enabled")
+    return setting.read_text() if setting.exists() else ""
 
 
 def test_a_source_may_have_gaps() -> None:

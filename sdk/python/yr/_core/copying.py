@@ -17,8 +17,10 @@ from .origin import ours
 
 SHARE = 8 << 20  # minimum bytes per thread
 THREADS = 4  # more threads gain no bandwidth
-COLD_STEP = 2 << 20  # what one page table maps, so that threads do not share its lock
+HUGE_PAGE = 2 << 20  # also what one page table maps, so that threads do not share its lock
+COLD_STEP = 4 * HUGE_PAGE  # each request for huge pages interrupts other cores, so it asks for several
 MADV_POPULATE_WRITE = 23  # Linux 5.14; failure means only that pages are mapped on first use
+MADV_COLLAPSE = 25  # Linux 6.1; it gives shared memory huge pages, which the default settings of the kernel do not
 
 _libc = ctypes.CDLL(None)
 _libc.madvise.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
@@ -43,9 +45,12 @@ def copy(to: memoryview, source: memoryview, cold: bool = False) -> None:
     target, start, step = address_of(to), address_of(source), -(-size // count)
     chunks: Iterator[int]
     if cold:
-        starts = [0, *range(-target % COLD_STEP or COLD_STEP, size, COLD_STEP)]
+        first = -target % HUGE_PAGE
+        # The first huge page is a trial: the kernel may have none, or may take long to find out.
+        is_huge = first + HUGE_PAGE <= size and not sum(_make_huge(target + first, HUGE_PAGE))
+        starts = [0, *range(first + HUGE_PAGE, size, COLD_STEP)]
         ranges = zip(starts, [*starts[1:], size])
-        chunks = map(sum, [_map_and_copy(target + at, start + at, end - at) for at, end in ranges])
+        chunks = map(sum, [_map_and_copy(target + at, start + at, end - at, is_huge and at > 0) for at, end in ranges])
     else:
         moves = [(target + at, start + at, min(step, size - at)) for at in range(0, size, step)]
         chunks = starmap(ctypes.memmove, moves)
@@ -63,11 +68,19 @@ def copy(to: memoryview, source: memoryview, cold: bool = False) -> None:
         sum(mine)
 
 
-def _map_and_copy(target: int, source: int, size: int) -> Iterator[int]:
+def _make_huge(target: int, size: int) -> Iterator[int]:
+    """Return the calls that back a range with huge pages; their sum is 0 on success. ``target`` is aligned."""
+    whole = size - size % HUGE_PAGE  # a huge page beyond the end would hold memory that nobody has reserved
+    # The kernel collapses only ranges that have at least one page.
+    seeds = [(target + at, mmap.PAGESIZE, MADV_POPULATE_WRITE) for at in range(0, whole, HUGE_PAGE)]
+    return starmap(_libc.madvise, [*seeds, (target, whole, MADV_COLLAPSE)])
+
+
+def _map_and_copy(target: int, source: int, size: int, huge: bool) -> Iterator[int]:
     """Return the calls that fill a range of cold pages. One system call is cheaper than a fault for each page."""
     lead = target % mmap.PAGESIZE
     populate = starmap(_libc.madvise, [(target - lead, lead + size, MADV_POPULATE_WRITE)])
-    return chain(populate, starmap(ctypes.memmove, [(target, source, size)]))
+    return chain(_make_huge(target, size) if huge else (), populate, starmap(ctypes.memmove, [(target, source, size)]))
 
 
 def aligned_room(size: int) -> tuple[bytearray, int]:

@@ -24,6 +24,7 @@ from types import MethodType
 from typing import Any, Callable
 
 from . import copying
+from .origin import ours
 from .serialization import Serialized
 from .switching import RLock
 from .system import RUNS_NODES
@@ -68,6 +69,21 @@ def forget_pages(address: int, length: int) -> bool:
     return not _libc.madvise(address, length, mmap.MADV_DONTNEED)
 
 
+def _aligned_hint(size: int) -> int | None:
+    """Return a free address at which a large segment can have huge pages. Another thread may take it, harmlessly."""
+    if size < 2 * copying.SHARE:
+        return None
+    try:
+        free = mmap.mmap(-1, size + copying.HUGE_PAGE, mmap.MAP_PRIVATE | _MAP_NORESERVE, mmap.PROT_READ)
+        with free, memoryview(free) as view:
+            address = copying.address_of(view)
+    except OSError as e:
+        if not ours(e):
+            raise
+        return None
+    return address + -address % copying.HUGE_PAGE
+
+
 class Mapping:
     """A mapped segment. It stays mapped while it, or an array made from it, is referred to."""
 
@@ -75,7 +91,8 @@ class Mapping:
 
     def __init__(self, fd: int, size: int, writable: bool, private: bool = False) -> None:
         prot = mmap.PROT_READ | (mmap.PROT_WRITE if writable else 0)
-        address = _libc.mmap(None, size, prot, mmap.MAP_PRIVATE if private else mmap.MAP_SHARED, fd, 0)
+        flags = mmap.MAP_PRIVATE if private else mmap.MAP_SHARED
+        address = _libc.mmap(_aligned_hint(size), size, prot, flags, fd, 0)
         if address == _MAP_FAILED:
             raise OSError(ctypes.get_errno(), f"cannot map {size} bytes of shared memory")
         self.__del__ = functools.partial(_libc.munmap, address, size)
