@@ -6,10 +6,14 @@ import asyncio
 import enum
 import math
 import os
+import threading
+import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from decimal import Decimal
+from pathlib import Path
 from typing import Any, Callable, Optional, Union
 from zoneinfo import ZoneInfo
 
@@ -274,3 +278,28 @@ def test_awaited_calls_leave_their_loop_free(till: Any, tmp_path: Any) -> None:
         await asyncio.gather(*waiting)
 
     asyncio.run(both())
+
+
+def test_a_lone_method_runs_on_the_reading_thread_and_delays_no_other(driver: Any, tmp_path: Any) -> None:
+    class Gate(actors.Actor[int]):
+        def thread(self) -> str:
+            return threading.current_thread().name
+
+        def wait(self, folder: str) -> str:
+            Path(folder, "waiting").touch()
+            while not Path(folder, "open").exists():
+                time.sleep(0.01)
+            return self.thread()
+
+    actors.register(Gate, processes=1)
+    first, second = (Gate.named(str(uuid.uuid4())) for _ in range(2))
+    until(lambda: first.thread() == "MainThread")
+    with ThreadPoolExecutor(1) as pool:
+        waiting = pool.submit(first.wait, str(tmp_path))
+        try:
+            until((tmp_path / "waiting").exists)
+            assert second.thread()  # on another node, it has a process of its own
+        finally:
+            (tmp_path / "open").touch()
+        assert waiting.result() == "MainThread"
+    until(lambda: second.thread() == "MainThread")

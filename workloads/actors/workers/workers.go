@@ -295,7 +295,8 @@ func (c *Code) spec() pool.Spec {
 		Options: yr.InvokeOptions{
 			CPU: c.CPU, Memory: c.Memory, CustomResources: c.Resources, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv,
 			Concurrency: maxTurns, Grace: time.Second, Account: "actor " + c.class,
-			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // starting all threads would delay an actor that moves here
+			// Starting all threads would delay an actor that moves here. SDKs before 0.5.0 know only the first variable.
+			EnvVars: map[string]string{"YR_LAZY_THREADS": "1", "YR_WORKER_INLINE": "1"},
 		},
 	}
 }

@@ -79,8 +79,7 @@ def run(session: Session) -> None:
 
 def _listen(session: Session, poller: select.poll, wake: int, timeout: int) -> None:
     """Wait for the socket as well, and read unless another thread came to do it."""
-    sock = session._sock
-    fd = sock.fileno() if sock is not None else -1
+    fd = session.fileno()
     if fd < 0:
         return
     poller.register(fd, select.POLLIN)

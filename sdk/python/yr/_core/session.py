@@ -313,6 +313,10 @@ class Session(Incoming):
 
     # ---- reading
 
+    def fileno(self) -> int:
+        """Return the descriptor of the present connection; -1 if there is none."""
+        return self._sock.fileno() if self._sock is not None else -1
+
     def reading(self) -> bool:
         """Say whether a thread reads."""
         return READ in self._turns

@@ -119,6 +119,10 @@ class Worker:
             from .loop import Loop
 
             return Loop(self.runtime, self.tasks, self._page, concurrency or ASYNC_CONCURRENCY)
+        if concurrency > 1 and variable_is_on("YR_WORKER_INLINE"):
+            from .inline import InlinePool
+
+            return InlinePool(self.runtime, self.tasks, self._page, concurrency)
         if concurrency > 1:
             separate = variable_is_on("YR_WORKER_THREADS_PER_GROUP", default=_edition.has(_edition.Rule.GROUP_THREADS))
             groups = options["concurrency_groups"] if separate else None
