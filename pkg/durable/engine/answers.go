@@ -1,6 +1,17 @@
 package engine
 
-import "yr/pkg/durable"
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"yr/pkg/durable"
+)
+
+// maxKnownClients bounds machine.sequences. A client is a daemon's process, so a cluster has about one for each node.
+const maxKnownClients = 1 << 14
 
 // What the state machine remembers of the past, in bounded amounts: history, for
 // watches, and answers to named requests, for retries.
@@ -23,6 +34,9 @@ func (s *step) answered(r request, out *outcome) (bool, error) {
 		out.err = detail(errForgotten, "the request was first sent %d requests ago, %d are remembered", s.meta.tickets-r.seen, keptAnswers)
 		return true, nil
 	}
+	if highest, err := s.highestSequence(r.client); err != nil || r.sequence > highest {
+		return false, err
+	}
 	a, known, err := load(s.batch, s.keys.answer(r), decodeAnswer)
 	if known {
 		out.result = durable.Result{OK: a.ok, Revision: a.revision}
@@ -30,7 +44,38 @@ func (s *step) answered(r request, out *outcome) (bool, error) {
 	return known, err
 }
 
+// highestSequence returns a number that no stored answer of a client exceeds. Nearly every request is above it, and
+// so needs no search of the tables, which would pass through all their levels to find nothing.
+//
+// hot: every named request.
+func (s *step) highestSequence(client clientID) (highest uint64, err error) {
+	if highest, known := s.sequences[client]; known {
+		return highest, nil
+	}
+	it, err := s.batch.NewIter(&pebble.IterOptions{
+		LowerBound: s.keys.answer(request{client: client}),
+		UpperBound: append(s.keys.answer(request{client: client, sequence: math.MaxUint64}), 0),
+	})
+	if err != nil {
+		return 0, err
+	}
+	if it.Last() {
+		highest = binary.BigEndian.Uint64(it.Key()[len(it.Key())-8:])
+	}
+	if err := errors.Join(it.Error(), it.Close()); err != nil {
+		return 0, err
+	}
+	if s.sequences == nil || len(s.sequences) >= maxKnownClients {
+		s.sequences = map[clientID]uint64{}
+	}
+	s.sequences[client] = highest
+	return highest, nil
+}
+
 func (s *step) remember(r request, out *outcome) error {
+	if highest, known := s.sequences[r.client]; known && r.sequence > highest {
+		s.sequences[r.client] = r.sequence
+	}
 	ticket := s.meta.tickets
 	s.meta.tickets++
 	a := answer{ok: out.result.OK, revision: out.result.Revision}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -329,6 +331,29 @@ func TestRetriesAreAppliedOnce(t *testing.T) {
 	again, err = g.apply(t.Context(), txn, named)
 	require.NoError(t, err)
 	require.Equal(t, first, again, "also after a restart")
+}
+
+func TestRequestsOutOfOrderAreAppliedOnce(t *testing.T) {
+	t.Parallel()
+	g := openCluster(t, 1, nil).leader()
+	revisions := map[request]durable.Revision{}
+	for round, sequences := range [][]uint64{{5, 3, 5, 9, 3, 9}, {9, 4, 3, 10, 4, 10}} {
+		for _, sequence := range sequences {
+			for _, client := range []clientID{{2}, {1}, {3}} {
+				named := request{client: client, sequence: sequence + uint64(client[0])}
+				result, err := g.apply(t.Context(), durable.Txn{Do: []durable.Write{put("a", "1")}}, named)
+				require.NoError(t, err)
+				if first, isRetry := revisions[named]; isRetry {
+					require.Equal(t, first, result.Revision, "round %d: %v", round, named)
+				} else {
+					require.NotContains(t, slices.Collect(maps.Values(revisions)), result.Revision, "%v is new", named)
+				}
+				revisions[named] = result.Revision
+			}
+		}
+		g.kill()
+		require.NoError(t, g.open(nil))
+	}
 }
 
 func TestForgottenRequestsAreNotAppliedAgain(t *testing.T) {

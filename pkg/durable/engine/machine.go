@@ -38,6 +38,8 @@ type machine struct {
 	generation uint64 // bytes of a generation of history
 	garbage    garbage
 
+	sequences map[clientID]uint64 // see highestSequence; owned by the applying goroutine
+
 	meta     meta          // owned by the applying goroutine
 	heads    heads         // owned by it too
 	revision atomic.Uint64 // meta.revision, for readers
@@ -74,6 +76,7 @@ func (m *machine) load() error {
 		return err
 	}
 	m.heads.clear()
+	m.sequences = nil
 	m.set(v)
 	return nil
 }
