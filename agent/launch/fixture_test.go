@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,6 +87,7 @@ func testSDK(t testing.TB) string {
 	for to, from := range map[string]string{
 		filepath.Join(worker, "template.py"): "../../sdk/python/yr/_worker/template.py",
 		filepath.Join(worker, "preload.py"):  "../../sdk/python/yr/_worker/preload.py",
+		filepath.Join(worker, "spare.py"):    "../../sdk/python/yr/_worker/spare.py",
 		filepath.Join(worker, "main.py"):     "testdata/main.py",
 		filepath.Join(worker, "__init__.py"): "",
 		filepath.Join(dir, "yr/__init__.py"): "",
@@ -226,6 +228,14 @@ func children(t testing.TB) []int {
 		}
 	}
 	return found
+}
+
+// leaders returns the children that have a session of their own: templates and workers, but no template's spare.
+func leaders(t testing.TB) []int {
+	return slices.DeleteFunc(children(t), func(pid int) bool {
+		st, err := readStat(pid)
+		return err != nil || st.session != pid
+	})
 }
 
 func openFiles(t testing.TB) []string {

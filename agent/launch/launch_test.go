@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -159,7 +160,7 @@ time.sleep(600)
 	f.l.Kill(id)
 	require.Equal(t, "killed by SIGKILL", f.exit(id).Text)
 	eventually(t, "end of the grandchild", func() bool { return !alive(grandchild) })
-	eventually(t, "reaping of the orphans", func() bool { return len(children(t)) == 1 }) // the template
+	eventually(t, "reaping of the orphans", func() bool { return len(slices.DeleteFunc(children(t), isSpare)) == 1 }) // the template
 }
 
 func TestWhatAWorkerLeavesBehindEndsWithIt(t *testing.T) {
@@ -208,17 +209,17 @@ func TestKillBeforeTheStart(t *testing.T) {
 func TestTemplateKilledWhileIdleIsReplaced(t *testing.T) {
 	f := newFixture(t)
 	f.exit(f.start("pass"))
-	old := children(t)
+	old := leaders(t)
 	require.Len(t, old, 1)
 	require.NoError(t, unix.Kill(old[0], unix.SIGKILL))
 	require.Equal(t, "exit code 0", f.exit(f.start("pass")).Text)
-	eventually(t, "another template", func() bool { now := children(t); return len(now) == 1 && now[0] != old[0] })
+	eventually(t, "another template", func() bool { now := leaders(t); return len(now) == 1 && now[0] != old[0] })
 }
 
 func TestHungTemplateFailsItsOrdersAndIsReplaced(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.ForkTimeout = 200 * time.Millisecond })
 	f.exit(f.start("pass"))
-	hung := children(t)
+	hung := leaders(t)
 	require.Len(t, hung, 1)
 	require.NoError(t, unix.Kill(hung[0], unix.SIGSTOP))
 	err := f.refusal(f.start("pass"))
@@ -427,7 +428,7 @@ func TestNoOrderIsForgottenWhenTemplatesDie(t *testing.T) {
 func TestTemplatesEndWithTheDaemon(t *testing.T) {
 	f := newFixture(t)
 	f.exit(f.start("pass"))
-	template := children(t)[0]
+	template := leaders(t)[0]
 	f.l.mu.Lock()
 	var control *os.File
 	for _, tpl := range f.l.templates {

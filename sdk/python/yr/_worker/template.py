@@ -6,7 +6,7 @@ the control socket. One message brings a batch of orders; three go back: an empt
 one (forking begins), the pids, and another empty one (it is over). A message is a
 little-endian u32 length and that much JSON.
 
-The template owns nothing but its control socket. It must stay single-threaded
+The template owns nothing but its control socket and that of a spare. It must stay single-threaded
 (a lock held by another thread would stay locked in the child for ever) and must
 not import user code, which would leak into all later workers, unless ``YR_PRELOAD`` asks for it. It
 ends when the daemon's end of the socket is closed.
@@ -28,6 +28,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any, NoReturn
 
+from yr._worker import spare
 from yr._worker.preload import import_modules, report_failure
 
 _HEADER = struct.Struct("<I")
@@ -37,6 +38,7 @@ _MARK = _HEADER.pack(0)  # the empty message
 # the first worker does not wait for them, the later ones have them.
 _PRELOAD = ("yr._worker.loop", "msgpack", "yr._service.host", "yr.apis", "yr._core.streams", "yr.ray", "numpy")
 _IDLE_BEFORE_PRELOAD_MS = 50
+_SPARE_MS = 10_000  # how long a spare waits for an order
 
 # BLAS and OpenMP read these when they are loaded and then start their threads.
 _THREAD_COUNTS = (
@@ -85,6 +87,7 @@ class _Template:
     def __init__(self, control: socket.socket, preload: bool) -> None:
         self._control = control
         self._preload = list(_PRELOAD) if preload else []
+        self._spare: spare.Spare | None = None
 
     def serve(self) -> dict[str, Any]:
         """Answer the daemon until it closes the socket. Returns only in a worker: its order."""
@@ -97,6 +100,9 @@ class _Template:
         self._send({"version": ".".join(map(str, sys.version_info[:3])), "executable": sys.executable})
         while True:
             self._preload_while_idle()
+            if self._spare and not self._is_asked(_SPARE_MS):
+                self._spare.close()
+                self._spare = None
             message = self._receive()
             if message is None:
                 os._exit(0)
@@ -105,11 +111,20 @@ class _Template:
             if order is not None:
                 return order
             self._write(_MARK)
+            # A spare would lack what is preloaded later, and would only delay a batch that waits.
+            if not self._preload and not self._is_asked(0):
+                forked = spare.fork(self._control)
+                if isinstance(forked, dict):
+                    return forked
+                self._spare = forked
 
-    def _preload_while_idle(self) -> None:
+    def _is_asked(self, within_ms: int) -> bool:
         poll = select.poll()
         poll.register(self._control, select.POLLIN)
-        while self._preload and not poll.poll(_IDLE_BEFORE_PRELOAD_MS):
+        return bool(poll.poll(within_ms))
+
+    def _preload_while_idle(self) -> None:
+        while self._preload and not self._is_asked(_IDLE_BEFORE_PRELOAD_MS):
             _import_without_threads(self._preload.pop(0))
             if _threads() > 1:
                 os._exit(_THREADS_STARTED)
@@ -123,6 +138,12 @@ class _Template:
         statuses are exact and no pid is reused before the daemon knows. That
         process tells the pids itself, so that they are not lost with the template.
         """
+        waiting, self._spare = self._spare, None
+        if waiting and len(orders) == 1 and waiting.start(orders[0]):
+            self._send({"pids": [waiting.pid], "error": ""})
+            return None
+        if waiting:
+            waiting.close()
         try:
             between = os.fork()
         except OSError as e:
