@@ -188,6 +188,7 @@ func (e *engine) config() (*embed.Config, error) {
 	c.MaxRequestBytes = maxRequestBytes
 	c.MaxLearners = maxLearners
 	c.BootstrapDefragThresholdMegabytes = defragMiB
+	c.BackendBatchInterval = time.Second // writes are durable in the log, and the default wakes an idle master ten times a second
 	c.EnableGRPCGateway = false
 	c.AuthToken = ""
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(e.logger())
