@@ -444,12 +444,12 @@ case ${1:-} in
       (cd "$tools/nginx" && apt-get download -qq nginx 2>/dev/null && dpkg -x ./*.deb . && rm ./*.deb) ||
         die "could not download nginx; as root, type: apt-get update"
     fi
+    go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
     [ -x "$tools/http/bin/python" ] || python3 -m venv "$tools/http"
     "$tools/http/bin/python" -m pip install -q --disable-pip-version-check fastapi "uvicorn[standard]" gunicorn a2wsgi cloudpickle msgpack
     ;;
   http)
     for part in uvicorn pebble caddy; do scripts/setup.sh $part; done
-    go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
     "$tools/http/bin/python" -m pip install -q --disable-pip-version-check "ray[serve]==$ray"
     ;;
   generate)

@@ -59,10 +59,10 @@ function done(s, latency) print("=", s.requests / s.duration * 1e6, latency:perc
 	return rate, p50
 }
 
-// vegeta returns the median and the 99th percentile at openRate, in microseconds.
-func vegeta(b *testing.B, url string) (p50, p99 float64) {
+// vegeta returns the median and the 99th percentile at a rate of arrivals, in microseconds.
+func vegeta(b *testing.B, url string, rate int) (p50, p99 float64) {
 	out, err := exec.Command("bash", "-c", fmt.Sprintf(
-		`echo POST %s | vegeta attack -rate %d -duration 1s -body <(echo '%s') >%[4]s && vegeta report -type json %[4]s`, url, openRate, event, b.TempDir()+"/results")).Output()
+		`echo POST %s | vegeta attack -rate %d -duration 1s -body <(echo '%s') >%[4]s && vegeta report -type json %[4]s`, url, rate, event, b.TempDir()+"/results")).Output()
 	require.NoError(b, err)
 	var report struct {
 		Success   float64
@@ -126,7 +126,7 @@ func BenchmarkWarm(b *testing.B) {
 			r.add(side.name+" rate", rate)
 			_, p50 := wrk(b, side.url, 1, 0)
 			r.add(side.name+" alone", p50)
-			p50, p99 := vegeta(b, side.url)
+			p50, p99 := vegeta(b, side.url, openRate)
 			r.add(side.name+" p50", p50)
 			r.add(side.name+" p99", p99)
 			rate, _ = wrk(b, strings.Replace(side.url, "/hello/", "/pair/", 1), 4, large) // two processes, as uvicorn has

@@ -50,6 +50,8 @@ func BenchmarkFastAPI(b *testing.B) {
 		for _, url := range []string{onUvicorn, behindNginx, onYr} {
 			if rate, _ := wrk(b, url, clients, 0, "-d2s"); round > 0 { // the first round warms up
 				r.add(url, rate)
+				p50, _ := vegeta(b, url, int(rate/2))
+				r.add(url+" p50", p50)
 			}
 		}
 	}
@@ -57,7 +59,10 @@ func BenchmarkFastAPI(b *testing.B) {
 	table.Row("uvicorn, 64 clients", "/s", r[onUvicorn], nil, "")
 	table.Row("uvicorn behind nginx to uvicorn", "/s", r[behindNginx], r.ratio(behindNginx, onUvicorn), "")
 	table.Row("FastAPI on yr to uvicorn", "/s", r[onYr], r.ratio(onYr, onUvicorn), ">= 0.8")
-	table.Row("FastAPI on yr to uvicorn behind nginx", "/s", r[onYr], r.ratio(onYr, behindNginx), "> 1")
+	table.Row("FastAPI on yr to uvicorn behind nginx", "/s", r[onYr], r.ratio(onYr, behindNginx), ">= 1.1")
+	table.Row("p50 of uvicorn at half of its peak", "us", r[onUvicorn+" p50"], nil, "")
+	table.Row("p50 behind nginx at half of that peak", "us", r[behindNginx+" p50"], nil, "")
+	table.Row("p50 on yr at half of its peak, to that behind nginx", "us", r[onYr+" p50"], r.ratio(onYr+" p50", behindNginx+" p50"), "<= 1")
 	table.Print()
 }
 

@@ -26,7 +26,8 @@ HERE = Path(__file__).resolve().parent
 MEMORY_MB = 4096  # of each of the data systems
 SIZES = {"64 B": 64, "4 KiB": 4 << 10, "64 KiB": 64 << 10, "1 MiB": 1 << 20, "8 MiB": 8 << 20}
 # verb, size, keys in a call
-CALLS = [(verb, size, 1) for size in SIZES for verb in ("set", "get")] + [("mset", "64 B", 64), ("mget", "64 B", 64)]
+CALLS = [(verb, size, 1) for size in SIZES for verb in ("set", "get")]
+CALLS += [(verb, size, 64) for size in ("64 B", "4 KiB", "64 KiB") for verb in ("mset", "mget")]
 # size, keys, keys in a call
 NATIVE = [
     ("64B", 4000, 1),
