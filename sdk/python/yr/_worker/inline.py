@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import select
-import sys
 import threading
 from typing import Any
 
@@ -17,7 +16,7 @@ from yr._core.runtime import Runtime
 from .executor import Pool
 from .tasks import Tasks
 
-assert sys.platform == "linux"  # as every worker; type checkers then know epoll
+_linux: Any = select  # the SDK is also type-checked for macOS, which has neither epoll nor workers
 
 # Another thread of the process may read a frame before the standby thread wakes for it. It also looks in this often.
 CHECK_SECONDS = 0.05
@@ -33,7 +32,7 @@ class InlinePool(Pool):
         super().__init__(runtime, tasks, page, n - 1, lazy=True)
         self._inline: tuple[Any, ...] | None = None  # the task that the main thread runs
         self._pooled = 0  # lone tasks that are still to go to the pool
-        self._watched = select.epoll()  # has the session's socket only during that task
+        self._watched = _linux.epoll()  # has the session's socket only during that task
         threading.Thread(target=self._stand_by, name="yr-standby", daemon=True).start()
 
     def start_pending(self) -> None:
@@ -64,7 +63,7 @@ class InlinePool(Pool):
     def _run_watched(self, task: tuple[Any, ...]) -> None:
         fd = self._session.fileno()
         with contextlib.suppress(OSError, ValueError):  # the connection has broken
-            self._watched.register(fd, select.EPOLLIN | select.EPOLLONESHOT)
+            self._watched.register(fd, _linux.EPOLLIN | _linux.EPOLLONESHOT)
         try:
             self._tasks.run(task)
         finally:
