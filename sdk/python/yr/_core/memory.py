@@ -92,7 +92,7 @@ class Mapping:
     def __init__(self, fd: int, size: int, writable: bool, private: bool = False) -> None:
         prot = mmap.PROT_READ | (mmap.PROT_WRITE if writable else 0)
         flags = mmap.MAP_PRIVATE if private else mmap.MAP_SHARED
-        address = _libc.mmap(_aligned_hint(size), size, prot, flags, fd, 0)
+        address = _libc.mmap(_aligned_hint(size) if writable else None, size, prot, flags, fd, 0)
         if address == _MAP_FAILED:
             raise OSError(ctypes.get_errno(), f"cannot map {size} bytes of shared memory")
         self.__del__ = functools.partial(_libc.munmap, address, size)

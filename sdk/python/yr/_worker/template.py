@@ -38,6 +38,7 @@ _MARK = _HEADER.pack(0)  # the empty message
 # the first worker does not wait for them, the later ones have them.
 _PRELOAD = ("yr._worker.loop", "msgpack", "yr._service.host", "yr.apis", "yr._core.streams", "yr.ray", "numpy")
 _IDLE_BEFORE_PRELOAD_MS = 50
+_LONE_ORDERS = 3  # after so many in a row, another one is likely
 _SPARE_MS = 10_000  # how long a spare waits for an order
 
 # BLAS and OpenMP read these when they are loaded and then start their threads.
@@ -98,6 +99,7 @@ class _Template:
             )
         _freeze()
         self._send({"version": ".".join(map(str, sys.version_info[:3])), "executable": sys.executable})
+        lone_orders = 0  # in a row
         while True:
             self._preload_while_idle()
             if self._spare and not self._is_asked(_SPARE_MS):
@@ -111,8 +113,10 @@ class _Template:
             if order is not None:
                 return order
             self._write(_MARK)
-            # A spare would lack what is preloaded later, and would only delay a batch that waits.
-            if not self._preload and not self._is_asked(0):
+            # A spare would lack what is preloaded later. In a burst it only costs, because a batch shares one fork.
+            is_burst = len(message["forks"]) > 1 or self._is_asked(0)
+            lone_orders = 0 if is_burst else lone_orders + 1
+            if not self._preload and lone_orders >= _LONE_ORDERS:
                 forked = spare.fork(self._control)
                 if isinstance(forked, dict):
                     return forked
@@ -139,27 +143,26 @@ class _Template:
         process tells the pids itself, so that they are not lost with the template.
         """
         waiting, self._spare = self._spare, None
-        if waiting and len(orders) == 1 and waiting.start(orders[0]):
-            self._send({"pids": [waiting.pid], "error": ""})
+        pids = [waiting.pid] if waiting and orders and waiting.start(orders[0]) else []
+        if len(pids) == len(orders):
+            self._send({"pids": pids, "error": ""})
             return None
-        if waiting:
-            waiting.close()
         try:
             between = os.fork()
         except OSError as e:
-            self._send({"pids": [], "error": str(e)})
+            self._send({"pids": pids, "error": str(e)})
             return None
         if between == 0:
-            order = self._fork_each(orders)
+            order = self._fork_each(orders[len(pids) :], pids)
             self._control.close()
             return order
         if os.waitpid(between, 0)[1] != 0:
             sys.exit("the process that forks was killed")
         return None
 
-    def _fork_each(self, orders: list[dict[str, Any]]) -> dict[str, Any]:
+    def _fork_each(self, orders: list[dict[str, Any]], pids: list[int]) -> dict[str, Any]:
         """In the process between: fork the workers, tell their pids, end. Returns only in a worker."""
-        pids, error = [], ""
+        error = ""
         try:
             for order in orders:
                 pid = os.fork()
