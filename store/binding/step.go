@@ -97,10 +97,6 @@ func (t *Table) sparsest(needed bool) *segment {
 		if g.live == 0 {
 			return g
 		}
-		// The records of a small table's last segment are often about to be overwritten, so moving them would be wasted.
-		if isRecent := g.life+1 == t.last && len(g.mem) <= minSegment; isRecent && !needed && !t.tight {
-			continue
-		}
 		dead += g.dead()
 		if share := float64(g.dead()) / float64(len(g.mem)); t.fits(g) && (best == nil || share > gain) {
 			best, gain = g, share

@@ -164,23 +164,3 @@ func TestTheTableIsAMap(t *testing.T) {
 		})
 	}
 }
-
-func TestOverwrittenKeysOfASmallTableAreNotMoved(t *testing.T) {
-	table := newMachine(t, 64<<20).open()
-	written := 0
-	table.Observe(func(_ []byte, bytes int64) {
-		if bytes > 0 {
-			written++
-		}
-	})
-	const batches, keys = 50, 64
-	for range batches {
-		for i := range keys {
-			require.NoError(t, table.Put(yr.Slot(i), fmt.Append(nil, "key", i), &Record{Value: make([]byte, 4096)}))
-		}
-		table.Step(1 << 20)
-	}
-	require.Equal(t, batches*keys, written)
-	require.LessOrEqual(t, table.Stats().Segments, uint64(4*minSegment))
-	require.NoError(t, table.Check())
-}
