@@ -196,7 +196,7 @@ func serviceRows() []rule {
 		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered,
 			"Versions of services, with their instances and queues. `?active=1` leaves out those that are scaled to zero and have not failed lately.").query("node active local")),
 		lists[httpapi.LogInstance](row("GET /yr/v1/services/logs", view, filtered,
-			"The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log. It lists the latest of each node.").query("name flush")),
+			"The Python instances of `0@SERVICE@[FUNCTION][:VERSION]` that have a log. It lists the latest of each node.").query("name flush")),
 		row("GET /yr/v1/services/logs/history", view, filtered, "The stored output of 0@SERVICE@FUNCTION[:VERSION].").
 			query("name since").returns([]httpapi.LogEntry{}),
 

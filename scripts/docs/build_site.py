@@ -23,6 +23,9 @@ ROOT = HERE.parents[1]
 DOCS = ROOT / "docs"
 BUILD = ROOT / "build" / "docs"
 IMAGES = {".png", ".svg", ".jpg"}
+UNSEARCHED = "---\nsearch:\n  exclude: true\n---\n\n"
+# Pages for people who change yr. In the search they would hide the guides.
+INTERNALS = re.compile(r"^(bench|test)/|(DESIGN|PROTOCOL|CONTRIBUTING|architecture|glossary|stored-formats)\.md$")
 
 # Code is matched too, so that nothing inside it counts as a link.
 CODE_OR_LINK = re.compile(r"^```.*?^```$|`[^`\n]*`|\]\((?P<path>[^)\s#:]+)(?P<anchor>#[^)\s]*)?\)", re.M | re.S)
@@ -77,8 +80,9 @@ def api_directive(name: str) -> str:
 def as_markdown(source: Path) -> str:
     """Return a page's text. A source file becomes a code block, and a folder a list of its files."""
     if source.suffix == ".md":
-        return API_LIST.sub(lambda found: "".join(map(api_directive, api_names(found[0]))), source.read_text())
-    head = f"---\nsearch:\n  exclude: true\n---\n\n# `{source.relative_to(ROOT)}`\n\n"
+        head = UNSEARCHED if INTERNALS.search(str(source.relative_to(ROOT))) else ""
+        return head + API_LIST.sub(lambda found: "".join(map(api_directive, api_names(found[0]))), source.read_text())
+    head = f"{UNSEARCHED}# `{source.relative_to(ROOT)}`\n\n"
     if source.is_dir():
         names = subprocess.check_output(["git", "ls-files"], cwd=source, text=True).splitlines()
         return head + "".join(f"* [`{name}`]({source.name}/{name})\n" for name in names)
@@ -148,13 +152,10 @@ def write_redirects(site: Path) -> None:
 
 
 def embed_search_worker(site: Path) -> None:
-    """Let the search work without a server. Browsers refuse to start a worker from a file, but accept a blob."""
+    """Write search.js with the source of the search's worker."""
     (worker,) = site.glob("assets/javascripts/workers/search*.js")
-    (site / "no-iframe-worker.js").write_text(
-        "window.Worker = class extends Worker {\n"
-        f"  constructor() {{ super(URL.createObjectURL(new Blob([{json.dumps(worker.read_text())}]))); }}\n"
-        "};\n"
-    )
+    script = f"const WORKER_SOURCE = {json.dumps(worker.read_text())};\n{(HERE / 'search.js').read_text()}"
+    (site / "no-iframe-worker.js").write_text(script)
 
 
 class Page(HTMLParser):

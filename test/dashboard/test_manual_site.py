@@ -32,7 +32,7 @@ def test_the_first_page_found_has_the_answer(tab, question, page, answer):
     tab.goto((SITE / "index.html").as_uri())
     tab.get_by_role("button", name="Search").first.click()
     tab.get_by_placeholder("Search").fill(question)
-    tab.locator("ol li a[href*='?h=']").first.click()
+    tab.get_by_role("listbox", name="Search results").get_by_role("option").first.click()
     expect(tab).to_have_url(re.compile(rf"/site/{page}\.html"))
     expect(tab.locator("article")).to_contain_text(answer)
 
