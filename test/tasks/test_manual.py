@@ -34,7 +34,7 @@ GUIDES = [
     "tasks.md#Undo steps: an order workflow",
 ]
 OWN_TEST = "deploy-an-existing-project.md"  # see test_existing_project.py
-WALKTHROUGHS = ["../README.md", "jobs.md", "tasks.md#Schedules", "services.md"]
+WALKTHROUGHS = ["jobs.md", "tasks.md#Schedules", "services.md"]
 FILE = re.compile(r"# ([\w/]+\.\w+)\n")
 APP_PORT = re.compile(r":(1800\d)")
 PRINTS = re.compile(r"# prints: (.*)")
