@@ -48,7 +48,11 @@ func TestASessionKeepsOnlyTheErrorsOfEndedInstances(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		require.Less(t, liveHeap()-before, int64(count*argumentBytes/8))
-		require.EqualValues(t, 1, n.current().SessionCounters()[0].Targets)
+		var targets []uint64
+		for _, counters := range n.current().SessionCounters() {
+			targets = append(targets, counters.Targets)
+		}
+		require.ElementsMatch(t, []uint64{1, 0}, targets, "of the driver and of the worker")
 
 		newest, oldest := d.result(d.call(d.numbers, "count")), d.result(d.call(live+1, "count"))
 		require.Equal(t, []yr.Code{yr.InstanceExited, yr.InstanceExited}, []yr.Code{newest.code, oldest.code})
