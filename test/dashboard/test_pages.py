@@ -24,6 +24,7 @@ def tour(page: Page, shop: Shop) -> Iterator[tuple[str, list[str]]]:
     yield "nodes", ["leader", " of 8 CPU"]
     follow("node-1")
     yield "node", ["CPU in use", "Shared memory"]
+    shop.front("GET", "/openapi.json")  # the service has no instance after a while without requests
     visit(page, "services")
     yield "services", ["latest", "running"]
     follow("default/shop")
