@@ -103,6 +103,7 @@ type Options struct {
 	Client      *client.Client      // of the leader; opened. nil, with Peers: there are no other nodes
 	Peers       *peer.Peers
 	Records     durable.Store     // for what outlives this node; nil: nothing does
+	Actors      route.ActorCalls  // nil: sessions call no actors
 	Second      secondlevel.Level // of keys: where values outlive memory; nil: nowhere
 	Resources   yr.Resources
 	Labels      map[string][]string
@@ -216,7 +217,7 @@ func New(opt Options) *Agent {
 		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer, Quotas: opt.Quotas,
 		RequireRelease: requireRelease, OnOldRule: opt.OnOldRule,
 		Keeper:  kept,
-		Records: ofTenant, StreamRecords: opt.Records,
+		Records: ofTenant, StreamRecords: opt.Records, Actors: opt.Actors,
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
 		Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
@@ -480,6 +481,7 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	opened()
 	p := route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS, Limits: a.opt.Limiter != nil}
 	p.Tenant, p.ChecksIDs, p.Confinement = who.tenant, who.checksIDs, from.container
+	p.CallsActors = c.Local() && who.callsActors(hello)
 	if id := hello.GetWorkerId(); p.Limits && len(id) == yr.IDLen {
 		a.opt.Limiter.AwaitLimits(yr.ID(id))
 	}

@@ -14,11 +14,18 @@ import (
 	"yr/pkg/yr"
 )
 
-// identity is the zero value for an administrator, who may name any tenant.
+// identity says as whom a session acts.
 type identity struct {
+	isAdmin   bool              // it may name any tenant
 	tenant    yr.Tenant         // see route.Peer
 	checksIDs bool              // likewise
 	lives     []context.Context // the end of any of them ends the session, and its cause says why
+}
+
+// callsActors reports whether a session may call actors with frames. Before edition 0.5, a tenant's token does not bind
+// a session, whose HTTP requests then have other rights than its frames.
+func (who identity) callsActors(h *wirepb.Hello) bool {
+	return h.GetRole() != uint32(yr.RoleData) && (who.isAdmin || who.tenant != "")
 }
 
 // ServeTenant serves the socket of a tenant's plain workers, until the listener is closed.
@@ -39,7 +46,7 @@ func (a *Agent) identify(h *wirepb.Hello, from origin) (who identity, _ error) {
 	case tenant != "":
 		err = checkNamedTenant(h, tenant)
 	default:
-		return who, a.authorize(h)
+		return identity{isAdmin: true}, a.authorize(h)
 	}
 	if err != nil {
 		return who, err

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 
 	"yr/gateway"
 	"yr/gateway/spawn"
 	"yr/pkg/telemetry"
+	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
@@ -59,4 +61,14 @@ func (b *binder) listenSpawn(hasRecords bool) (ports []spawn.Port) {
 		ports = append(ports, spawn.Port{Listener: ln, Host: p.Host})
 	}
 	return ports
+}
+
+// serveActorCall implements route.ActorCalls. After a crash, sessions resume before the gateway is open.
+func (d *Daemon) serveActorCall(ctx context.Context, boundTo yr.Tenant, call wire.ActorRequest) (int, []byte) {
+	select {
+	case <-d.gatewayOpen:
+		return d.gateway.ServeActorCall(ctx, boundTo, call)
+	case <-ctx.Done():
+		return http.StatusServiceUnavailable, nil // nobody waits for the reply
+	}
 }

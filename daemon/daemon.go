@@ -340,7 +340,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
 		Access: access(s, d.keyring.Ring), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys, Lend: d.lendToTenant,
-		Log: logs.For("function_proxy"),
+		Actors: d.serveActorCall, Log: logs.For("function_proxy"),
 	})
 	d.closers = append(d.closers, closer{"keys", d.saveKeys}) // runs after the agent has closed
 	if err := d.open(ctx, "agent", d.agent); err != nil {

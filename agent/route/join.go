@@ -35,6 +35,7 @@ type Peer struct {
 	Tenant      yr.Tenant           // to which the session is bound; empty: it is an administrator's
 	ChecksIDs   bool                // it may use only that tenant's objects and instances
 	Confinement *launch.Confinement // nil unless it comes from a container
+	CallsActors bool                // it may send ACTOR_CALL
 }
 
 // Join makes a session of a HELLO and queues the WELCOME. The caller then serves
@@ -89,6 +90,9 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	}
 	s = &Session{r: r, sock: p.Conn, pid: p.PID, command: h.GetCommand(), role: yr.Role(h.GetRole())} //nolint:gosec // checked below
 	s.tenant, s.checksIDs, s.confinement, s.edition = p.Tenant, p.ChecksIDs, p.Confinement, edition.Edition(h.GetEdition())
+	if p.CallsActors && r.opt.Actors != nil {
+		s.actorCalls = map[uint64]context.CancelFunc{}
+	}
 	if j := r.jobs.Get(yr.Job(h.GetJob())); j != nil && s.tenant != "" && j.Tenant != s.tenant {
 		return nil, errConfined("job %s belongs to another tenant", j.ID)
 	}
@@ -171,8 +175,8 @@ func (s *Session) welcome(p Peer, resumed bool) {
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ExtendedCalls: true, CallControl: true, ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
-		KeyPromises: true,
-		Traces:      r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
+		KeyPromises: true, ActorCalls: s.actorCalls != nil,
+		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
 		Edition: s.edition.String(), Tenant: string(s.tenant),
 	}
 	if s.worker != nil {
@@ -210,6 +214,7 @@ func (s *Session) leave() {
 	}
 	s.releaseTargets()
 	s.data.End()
+	s.withdrawActorCalls()
 	if s.records != nil {
 		s.records.Close()
 	}

@@ -102,6 +102,8 @@ type Options struct {
 
 	// Records opens those of a tenant for a session; nil: there are none.
 	Records func(yr.Tenant) Records
+	// Actors serves the calls of actors; nil: sessions send none.
+	Actors ActorCalls
 	// StreamRecords holds replicated streams. It is nil in a cluster without masters.
 	StreamRecords durable.Store
 

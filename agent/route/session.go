@@ -2,6 +2,7 @@ package route
 
 import (
 	"cmp"
+	"context"
 
 	"yr/agent/calls"
 	"yr/agent/data"
@@ -32,6 +33,8 @@ type Session struct {
 	data    *data.Session[objects.Waiter]
 	records Records // nil until it uses some
 	piece   []byte  // of shared memory on its way to a remote driver; of the goroutine that reads the connection
+
+	actorCalls map[uint64]context.CancelFunc // by corr; nil if the session may send none
 
 	tenant      yr.Tenant // as in Peer
 	checksIDs   bool
@@ -145,6 +148,8 @@ func (s *Session) handle(f *frame) error {
 		s.announced()
 	case wire.Spans:
 		r.opt.Tracer.RecordEncoded(s.caller.Job.Tenant, f.body)
+	case wire.ActorCall:
+		return s.callActor(f)
 	case wire.Goodbye:
 		s.goodbye(f.Corr)
 	default:

@@ -100,6 +100,9 @@ const (
 
 	Spans Type = 45 // of user code, in OTLP
 
+	ActorCall  Type = 46
+	ActorReply Type = 47
+
 	// Of keys.
 	KeySetType    Type = 96
 	KeyGetType    Type = 97

@@ -130,6 +130,7 @@ FRAMES = {
     "Cancel": {"cancel": "returned None"},
     "Lookup": {"look up": "raised .*keeper-shop"},
     "GroupAsk": {"remove a group": "returned None"},
+    "ActorCall": {"call an actor": "raised .*tenant lab"},
     "KeyGetType": {"read a key": "raised .*not found"},
     "KeyAskType": {"list keys": r"returned \[\]"},
     "KeySetType KeyNamesType": {"replace a key": r"returned \[\]"},
@@ -149,5 +150,5 @@ OTHER_FRAMES = {
         KeyHomeAnswer KeyCopy KeyCopied KeyStopped KeyStale KeyForgotten KeyKept KeyDrop Greet Hire Hired Dismiss Gone
         Relay Borrow Lent Forget JobEnd JobEnded Kept Wanted Resumed Reunited JobKept Reserve Reserved Unreserve
         HandOver HandedOver Heirs StreamMove Demand KeyLease KeyRestore StreamDone StreamGrant StreamElements StreamLost
-        StreamBlocks StreamPart KeyHolder""",
+        StreamBlocks StreamPart KeyHolder ActorReply""",
 }

@@ -464,6 +464,7 @@ type Welcome struct {
 	Edition         string                 `protobuf:"bytes,21,opt,name=edition,proto3" json:"edition,omitempty"`                                    // that of the HELLO, or the oldest. Empty: the node knows no editions and no old_rules
 	KeyPromises     bool                   `protobuf:"varint,22,opt,name=key_promises,json=keyPromises,proto3" json:"key_promises,omitempty"`        // it knows the write modes 5 to 7, accept_loss, KeyUpdate.caller and KeyAnswer.version
 	Tenant          string                 `protobuf:"bytes,23,opt,name=tenant,proto3" json:"tenant,omitempty"`                                      // to which the session is bound; its HTTP requests then carry its token. Empty: to none
+	ActorCalls      bool                   `protobuf:"varint,24,opt,name=actor_calls,json=actorCalls,proto3" json:"actor_calls,omitempty"`           // this session may send ACTOR_CALL
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -663,6 +664,13 @@ func (x *Welcome) GetTenant() string {
 		return x.Tenant
 	}
 	return ""
+}
+
+func (x *Welcome) GetActorCalls() bool {
+	if x != nil {
+		return x.ActorCalls
+	}
+	return false
 }
 
 func (x *Welcome) GetLimits() bool {
@@ -6587,7 +6595,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\x8f\a\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xb0\a\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6616,7 +6624,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x18\n" +
 	"\aedition\x18\x15 \x01(\tR\aedition\x12!\n" +
 	"\fkey_promises\x18\x16 \x01(\bR\vkeyPromises\x12\x16\n" +
-	"\x06tenant\x18\x17 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06tenant\x18\x17 \x01(\tR\x06tenant\x12\x1f\n" +
+	"\vactor_calls\x18\x18 \x01(\bR\n" +
+	"actorCalls\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +

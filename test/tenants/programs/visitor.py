@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import yr
+from yr import actors
 from yr._core.current import current
 from yr._core.http import Connection
 from yr.datasystem import KVClient
@@ -68,6 +69,7 @@ attempts = {
     "cancel": lambda: yr.cancel(ObjectRef(things["call"])),
     "look up": lambda: yr.get_instance("keeper-shop", timeout=1),
     "remove a group": lambda: yr.remove_resource_group("group-shop"),
+    "call an actor": lambda: actors.ref("Till-shop", "one").write("changed"),
     "read a key": lambda: keys.get(["key-shop"], True),
     "list keys": lambda: keys.list_keys(""),
     "replace a key": lambda: keys.set("key-shop", "changed") or keys.delete(["key-shop"]),

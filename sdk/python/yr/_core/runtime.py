@@ -17,6 +17,7 @@ from yr.generator import ObjectRefGenerator
 from yr.object_ref import ObjectRef, ObjectRefDirect
 
 from . import control, identity, old_rules, references, serialization, shm, tracing, wire
+from .actor_frames import ActorFrames
 from .code import LANGUAGE, Code, Codes, Symbol
 from .connection import ConnectError, SessionLost
 from .current import current as current, require as require, set_current as set_current
@@ -76,6 +77,7 @@ class Runtime(Requests):
         session.housekeeping = self.housekeeping
         self._definitions = Definitions(session, self._codes, self._numbers)
         self._inbox = Inbox(session, self._memory, self._instances, self._definitions.frames)
+        self.actor_frames = ActorFrames(session)
         session.resume_state = lambda: {"leases": self.leases()}
 
     # ---- life

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import json
 import os
@@ -186,9 +187,15 @@ def _as_step(name: str, shown: tuple[str, _encoding.Payload | None], key: str | 
     """Send a request. In a task it is a step, whose idempotency key prevents duplicates."""
     if "yr._tasks.attempt" not in sys.modules:
         return send(key)[0]
+    return _tasks_module().as_step(name, shown, key, send)
+
+
+@functools.cache
+def _tasks_module() -> Any:
+    """An import statement would take some microseconds in each call."""
     from . import _tasks
 
-    return _tasks.as_step(name, shown, key, send)
+    return _tasks
 
 
 def _single(value: Any, where: str) -> _encoding.Payload:

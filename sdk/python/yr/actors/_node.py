@@ -1,4 +1,4 @@
-"""The HTTP client for actors. Requests go to this process's node."""
+"""The client for actors. Requests go to this process's node: calls as frames, and all others over HTTP."""
 
 from __future__ import annotations
 
@@ -88,7 +88,9 @@ def actor_request(method: str, names: tuple[str, ...], body: bytes | None = None
             )
     if local:
         return local.actor_request(method, names, body, query)
-    return request(method, _path_of(names), body, **query)
+    # An actor's method uses HTTP. Reading the session would hide its worker's new tasks from yr._worker.inline.
+    is_call = method == "POST" and bool(names) and "callers" not in query
+    return request(method, _path_of(names), body, is_call=is_call, **query)
 
 
 @functools.lru_cache(1024)
@@ -96,26 +98,34 @@ def _path_of(names: tuple[str, ...]) -> str:
     return "/".join(["/actors", *(quote(name, safe="") for name in names)])
 
 
-def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
+def request(method: str, target: str, body: bytes | None, *, is_call: bool = False, **query: Any) -> Any:
     """Send a request to any path, without retries, and return the response."""
     if local:
         return local.request(method, target, query)
-    own = runtime()
-    connection = vars(_thread_state).pop("connection", None)  # an interrupted request's connection is not reused
-    where = own.session.node_path()
-    if connection is None or not connection.serves(where):
-        connection = _Connection(where)
-    headers = f"Traceparent: {traceparent}\r\n" if (traceparent := tracing.traceparent()) else ""
-    headers += http.tenant_header(own.tenant)
+    own, body = runtime(), body or b""
     encoded = "noted=1" if query == {"noted": 1} else urlencode(query)  # hot: most calls have no other parameter
+    traceparent = tracing.traceparent() or ""
     try:
         with own.blocked():
-            status, text = connection.exchange(method, f"{target}?{encoded}", headers, body or b"", _TIMEOUT)
+            if is_call and own.tenant.isprintable() and own.actor_frames.can_send(body):
+                status, text = own.actor_frames.call(f"{target}?{encoded}", own.tenant, traceparent, body, _TIMEOUT)
+            else:
+                status, text = _exchange(own, method, f"{target}?{encoded}", traceparent, body)
         response = json.loads(text)
     except (OSError, ValueError) as e:
         why = f"the node did not answer {target} ({e!r}), which may have been done or not; see `yr status`"
         raise ActorError(COMMUNICATION, message=why) from e
-    _thread_state.connection = connection
     if status != 200:
         raise ActorError(response["code"], message=response["message"])
+    return response
+
+
+def _exchange(own: Runtime, method: str, target: str, traceparent: str, body: bytes) -> tuple[int, bytes]:
+    connection = vars(_thread_state).pop("connection", None)  # an interrupted request's connection is not reused
+    where = own.session.node_path()
+    if connection is None or not connection.serves(where):
+        connection = _Connection(where)
+    headers = (f"Traceparent: {traceparent}\r\n" if traceparent else "") + http.tenant_header(own.tenant)
+    response = connection.exchange(method, target, headers, body, _TIMEOUT)
+    _thread_state.connection = connection
     return response
