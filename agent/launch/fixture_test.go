@@ -85,12 +85,13 @@ func testSDK(t testing.TB) string {
 	worker := filepath.Join(dir, "yr", "_worker")
 	require.NoError(t, os.MkdirAll(worker, 0o755))
 	for to, from := range map[string]string{
-		filepath.Join(worker, "template.py"): "../../sdk/python/yr/_worker/template.py",
-		filepath.Join(worker, "preload.py"):  "../../sdk/python/yr/_worker/preload.py",
-		filepath.Join(worker, "spare.py"):    "../../sdk/python/yr/_worker/spare.py",
-		filepath.Join(worker, "main.py"):     "testdata/main.py",
-		filepath.Join(worker, "__init__.py"): "",
-		filepath.Join(dir, "yr/__init__.py"): "",
+		filepath.Join(worker, "template.py"):      "../../sdk/python/yr/_worker/template.py",
+		filepath.Join(worker, "preload.py"):       "../../sdk/python/yr/_worker/preload.py",
+		filepath.Join(worker, "spare.py"):         "../../sdk/python/yr/_worker/spare.py",
+		filepath.Join(worker, "written_pages.py"): "../../sdk/python/yr/_worker/written_pages.py",
+		filepath.Join(worker, "main.py"):          "testdata/main.py",
+		filepath.Join(worker, "__init__.py"):      "",
+		filepath.Join(dir, "yr/__init__.py"):      "",
 	} {
 		var body []byte
 		if from != "" {

@@ -12,6 +12,8 @@ import os
 import socket
 from typing import Any
 
+from . import written_pages
+
 
 class Spare:
     """The template's side of one spare."""
@@ -33,7 +35,7 @@ class Spare:
         self._channel.close()
 
 
-def fork(control: socket.socket) -> Spare | dict[str, Any] | None:
+def fork(control: socket.socket, written: written_pages.Ranges) -> Spare | dict[str, Any] | None:
     """Return a new spare, or ``None`` if there can be none. In the spare itself, return its order when that comes."""
     try:
         ours, theirs = socket.socketpair()
@@ -48,7 +50,7 @@ def fork(control: socket.socket) -> Spare | dict[str, Any] | None:
         if between == 0:
             ours.close()
             control.close()
-            return _wait_as_spare(theirs)
+            return _wait_as_spare(theirs, written)
     os.waitpid(between, 0)
     with contextlib.suppress(OSError, ValueError):
         return Spare(int(ours.recv(32, socket.MSG_DONTWAIT)), ours)
@@ -56,7 +58,7 @@ def fork(control: socket.socket) -> Spare | dict[str, Any] | None:
     return None
 
 
-def _wait_as_spare(channel: socket.socket) -> dict[str, Any]:
+def _wait_as_spare(channel: socket.socket, written: written_pages.Ranges) -> dict[str, Any]:
     """Fork again, so that the spare passes to the daemon. Return only in the spare, with an order."""
     with contextlib.suppress(OSError, ValueError):
         if pid := os.fork():
@@ -64,6 +66,7 @@ def _wait_as_spare(channel: socket.socket) -> dict[str, Any]:
         else:
             with contextlib.suppress(OSError), open("/proc/self/comm", "wb", buffering=0) as name:
                 name.write(b"yr-spare")
+            written_pages.copy(written)
             order: dict[str, Any] = json.loads(b"".join(iter(lambda: channel.recv(1 << 16), b"")))
             return order
     os._exit(0)

@@ -28,7 +28,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any, NoReturn
 
-from yr._worker import spare
+from yr._worker import spare, written_pages
 from yr._worker.preload import import_modules, report_failure
 
 _HEADER = struct.Struct("<I")
@@ -39,6 +39,7 @@ _MARK = _HEADER.pack(0)  # the empty message
 _PRELOAD = ("yr._worker.loop", "msgpack", "yr._service.host", "yr.apis", "yr._core.streams", "yr.ray", "numpy")
 _IDLE_BEFORE_PRELOAD_MS = 50
 _LONE_ORDERS = 3  # after so many in a row, another one is likely
+_SAMPLES = 2  # workers whose written pages are compared
 _SPARE_MS = 10_000  # how long a spare waits for an order
 
 # BLAS and OpenMP read these when they are loaded and then start their threads.
@@ -89,6 +90,8 @@ class _Template:
         self._control = control
         self._preload = list(_PRELOAD) if preload else []
         self._spare: spare.Spare | None = None
+        self._written: written_pages.Ranges = []  # learned once, from workers that had copied nothing ahead
+        self._former_spares: list[int] = []  # the last pids; the newest worker is still starting
 
     def serve(self) -> dict[str, Any]:
         """Answer the daemon until it closes the socket. Returns only in a worker: its order."""
@@ -117,7 +120,9 @@ class _Template:
             is_burst = len(message["forks"]) > 1 or self._is_asked(0)
             lone_orders = 0 if is_burst else lone_orders + 1
             if not self._preload and lone_orders >= _LONE_ORDERS:
-                forked = spare.fork(self._control)
+                if not self._written and len(self._former_spares) > _SAMPLES:
+                    self._written = written_pages.of_workers(self._former_spares[:_SAMPLES])
+                forked = spare.fork(self._control, self._written)
                 if isinstance(forked, dict):
                     return forked
                 self._spare = forked
@@ -146,6 +151,7 @@ class _Template:
         pids = [waiting.pid] if waiting and orders and waiting.start(orders[0]) else []
         if len(pids) == len(orders):
             self._send({"pids": pids, "error": ""})
+            self._former_spares = [*self._former_spares[-_SAMPLES:], *pids]
             return None
         try:
             between = os.fork()
