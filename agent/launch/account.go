@@ -146,7 +146,7 @@ func (l *Launcher) refresh(a *account, lent []string) (err error) {
 	if !a.isOpen.Load() {
 		err = l.openAccount(a)
 	} else {
-		err = a.makeFolders()
+		err = l.makeFolders(a)
 	}
 	if err != nil {
 		return err
@@ -227,14 +227,4 @@ func (a *account) rememberLent(added []string) ([]string, error) {
 		return nil, err
 	}
 	return lent, os.Rename(file+".new", file)
-}
-
-// SharesUserWithTenants reports whether Landlock protects this node and a tenant has an account here. A connection of
-// the node's user may then be a tenant's.
-func (l *Launcher) SharesUserWithTenants() bool {
-	if l.opt.Tenants.Method == nil {
-		return false
-	}
-	accounts, _ := filepath.Glob(filepath.Join(l.opt.Tenants.Dir, "*", homeFolder))
-	return len(accounts) > 0 && l.opt.Tenants.Method() == protect.Landlock
 }

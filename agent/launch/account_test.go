@@ -110,6 +110,33 @@ print(subprocess.Popen(["sleep", "600"], start_new_session=True).pid, os.environ
 	}
 }
 
+func TestTheUserIsSharedWhileATenantHasALandlockAccount(t *testing.T) {
+	for _, method := range protections {
+		t.Run(string(method), func(t *testing.T) {
+			f, _ := protectedFixture(t, method)
+			for range 2 {
+				require.False(t, f.l.SharesUserWithTenants())
+				_, err := f.l.account("lab")
+				require.NoError(t, err)
+				require.Equal(t, method == protect.Landlock, f.l.SharesUserWithTenants())
+				require.NoError(t, f.l.RemoveTenant(t.Context(), "lab", nil))
+			}
+		})
+	}
+}
+
+func TestAFailedSearchForHomesCountsAsAFindAndIsRepeated(t *testing.T) {
+	var homes homeCache
+	dir := filepath.Join(t.TempDir(), "tenants")
+	require.NoError(t, os.Symlink(dir, dir))
+	require.True(t, homes.exist(dir))
+	require.NoError(t, os.Remove(dir))
+	require.False(t, homes.exist(dir))
+
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "lab", homeFolder), 0o700))
+	require.True(t, new(homeCache).exist(dir), "the account of an earlier daemon")
+}
+
 // BenchmarkProtectedStart starts the workers of default and of another tenant in turns. It measures the time until a
 // forked worker connects, and until a command has ended.
 func BenchmarkProtectedStart(b *testing.B) {

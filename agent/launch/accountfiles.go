@@ -82,7 +82,7 @@ func (l *Launcher) openAccount(a *account) (err error) {
 	if err := a.chooseTmp(); err != nil {
 		return err
 	}
-	if err := a.makeFolders(); err != nil {
+	if err := l.makeFolders(a); err != nil {
 		return err
 	}
 	if a.folders.lasting != "" { // workers from before the edition may have written there since the last time
@@ -137,7 +137,8 @@ func (a *account) ownsTmp() bool {
 }
 
 // makeFolders creates the folders that are missing, and gives the tenant those that another user has.
-func (a *account) makeFolders() error {
+func (l *Launcher) makeFolders(a *account) error {
+	defer l.homes.invalidate()
 	for _, dir := range a.folders.writable() {
 		if info, err := os.Stat(dir); err == nil && a.user.Owns(info) {
 			continue
@@ -247,6 +248,7 @@ func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs [
 	f := l.foldersOf(tenant)
 	tmp, _ := os.Readlink(filepath.Join(f.account, tmpLink))
 	l.dirs.forgetTenant(tenant)
+	defer l.homes.invalidate()
 	for _, dir := range append(f.writable(), tmp, f.account) {
 		err = errors.Join(err, removeTree(dir))
 	}

@@ -128,6 +128,7 @@ type Launcher struct {
 
 	comparer codecopy.Comparer
 	accounts sync.Map // *account by yr.Tenant
+	homes    homeCache
 
 	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
 
