@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/descriptors"
+	"yr/pkg/socket"
 )
 
 // boundedListener accepts at most so many connections at a time; further ones
@@ -35,7 +37,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 		<-l.slots
 		return nil, err
 	}
-	counted := &countedConn{Conn: c, descriptor: l.register(c)}
+	counted := &countedConn{Conn: c, stream: socket.WithRawCalls(c), descriptor: l.register(c)}
 	counted.release = sync.OnceFunc(func() {
 		counted.descriptor.Remove()
 		<-l.slots
@@ -52,6 +54,7 @@ func (l *boundedListener) Close() error {
 
 type countedConn struct {
 	net.Conn
+	stream     io.ReadWriter // Conn, with cheaper system calls
 	descriptor *descriptors.Client
 
 	release func()
@@ -70,6 +73,12 @@ func (c *countedConn) ofOwnUser() bool {
 	}
 	return c.own
 }
+
+// Read implements net.Conn.
+func (c *countedConn) Read(b []byte) (int, error) { return c.stream.Read(b) }
+
+// Write implements net.Conn.
+func (c *countedConn) Write(b []byte) (int, error) { return c.stream.Write(b) }
 
 // Close implements net.Conn.
 func (c *countedConn) Close() error {
