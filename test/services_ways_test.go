@@ -206,6 +206,8 @@ func TestWebApplications(t *testing.T) {
 			require.Equal(t, []string{"a=1", "b=2"}, small.Header["Set-Cookie"])
 			require.NotEmpty(t, small.Header["Date"])
 		}
+		require.Contains(t, f.Ask("GET"+at, nil, "X-Color: red").OK(), "x-color")
+		require.NotContains(t, f.Ask("GET"+at, nil).OK(), "x-color", "a header of the request before")
 		require.Empty(t, f.Ask("HEAD"+at, nil).OK())
 		require.Zero(t, f.Ask("POST"+at+"?midway", "body").Status, "half an answer is none")
 		f.Ask("POST"+at+"?afterwards", "body").OK()
@@ -252,9 +254,16 @@ func TestWebApplications(t *testing.T) {
 		f.Register("made", object{"handler": "webapps.demanding(open)"})
 		f.Ask("GET /apps/demo/made/", nil).Fails(502, 4001, "literals")
 	})
-	part("that do not answer", func(_ *testing.T, _ *harness.Cluster, f *harness.Frontend) {
-		f.Register("stuck", object{"handler": "webapps.fast", "timeout": 1})
+	part("that do not answer", func(t *testing.T, _ *harness.Cluster, f *harness.Frontend) {
+		f.Register("begun", object{"handler": "webapps.fast", "timeout": 2})
+		_, rest := firstLine(t, f, "GET /apps/demo/begun/slowly", nil)
+		defer rest.Close()
+		f.Register("stuck", object{"handler": "webapps.fast", "timeout": 2})
 		f.Ask("POST /apps/demo/stuck/hold/stuck", nil).Fails(504, 4010, "timeout")
 		f.Free("stuck")
+
+		f.Free("slowly")
+		_, err := io.ReadAll(rest)
+		require.NoError(t, err, "the timeout does not limit a response that has begun")
 	})
 }

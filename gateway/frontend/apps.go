@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"time"
 
 	"yr/gateway/frontend/spool"
 	"yr/gateway/httpapi"
@@ -66,14 +65,7 @@ func (h *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
 	defer c.download.finish()
 	err = h.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
-		return h.proxyToApp(r, c, app, prefix, func(ctx context.Context, to upstream) error {
-			if small && app.TakesFrames() {
-				if err := h.proxySmall(ctx, w, r, to, app, body); !errors.Is(err, errStale) {
-					return err
-				}
-			}
-			return h.proxy(ctx, w, r, to)
-		})
+		return h.proxyToApp(w, &exchange{call: c, r: r, app: app, prefix: prefix, small: small, body: body})
 	})
 	if err != nil {
 		c.fail(w, err)
@@ -143,58 +135,6 @@ func declineUpgrade(r *http.Request, s *yr.Service) {
 	if losesBody || strings.EqualFold(offer, "h2c") || s.Interface == yr.InterfaceWSGI {
 		delete(r.Header, "Upgrade")
 	}
-}
-
-// proxyToApp proxies a request to an instance. The function's timeout limits only the start of the response. It returns when the
-// application has finished the request, even if the client disconnected earlier.
-func (h *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix string, proxy func(context.Context, upstream) error) (reached bool, err error) {
-	parent, responding, root := r.Context(), false, rootOf(r, prefix)
-	if app.Command { // only a command's response shows that it has finished
-		parent = context.WithoutCancel(parent)
-	}
-	ctx, cancel := context.WithCancelCause(context.WithValue(parent, appKey{}, app))
-	defer cancel(nil)
-	defer context.AfterFunc(app.Ctx, func() { cancel(errors.New("its process has ended")) })()
-	limit, began := time.Duration(c.Function.Service.Timeout)*time.Second, time.Now()
-	timeout := time.AfterFunc(limit, func() { cancel(services.Timeout) })
-	defer timeout.Stop()
-	timedOut := func() error {
-		return services.Timeout.Errorf("%s did not begin to answer within its timeout of %v; its instance is replaced", c.URN, limit)
-	}
-	complete, isEventStream := false, false
-	defer func() { // deferred, because an aborted response panics
-		if responding && !complete && app.Tracks {
-			app.FinishResponse(c.ID, isEventStream, limit)
-		}
-	}()
-	err = proxy(ctx, upstream{
-		transport: h.transportTo(app, r), host: app.Socket,
-		rewrite: func(out *http.Request) { c.rewriteForApp(out, r, app, prefix) },
-		onResponse: func(resp *http.Response) error {
-			timeout.Stop()
-			if app.Command {
-				context.AfterFunc(r.Context(), func() { cancel(nil) })
-			}
-			app.Responding()
-			c.status, responding, isEventStream = resp.StatusCode, true, hasType(resp.Header, eventStream)
-			c.addIDHeaders(resp.Header)
-			c.addAffinity(resp, r, app, root)
-			restorePrefix(resp.Header, r, prefix)
-			return nil
-		},
-	})
-	complete = true
-	switch {
-	case err == nil:
-		return true, nil
-	case errors.Is(context.Cause(ctx), services.Timeout):
-		return true, timedOut()
-	case r.Context().Err() == nil:
-		return !isDialError(err), services.Lost.Errorf("%s gave no answer, and the request may have run: %v. See `yr logs %s`", c.URN, err, app.Instance)
-	case app.Tracks && !app.Finish(c.ID, limit-time.Since(began)):
-		return true, timedOut()
-	}
-	return true, services.Canceled(r.Context(), true)
 }
 
 // rewriteForApp sets the path and headers that the application's server needs.

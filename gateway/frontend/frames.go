@@ -81,7 +81,12 @@ func readResponse(in *bufio.Reader) (*http.Response, error) {
 	}
 	header := http.Header{}
 	for i := 1; i < len(lines); i += 2 {
-		header.Add(lines[i], lines[i+1])
+		name := http.CanonicalHeaderKey(lines[i])
+		if earlier := header[name]; earlier != nil {
+			header[name] = append(earlier, lines[i+1])
+		} else {
+			header[name] = lines[i+1 : i+2 : i+2]
+		}
 	}
 	return &http.Response{StatusCode: status, Header: header, Body: &chunkReader{in: in}}, nil
 }

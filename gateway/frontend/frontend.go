@@ -88,7 +88,7 @@ func New(ctx context.Context, o Options) *Handler {
 		Options: o, ctx: ctx, metrics: newMetrics(o.Registry),
 		nodes: newProxyClient(o.Dial), apps: newProxyClient(dialApp), webhooks: httpclient.New(httpclient.Options{}),
 		commands: newCommandClient(), commandsOnce: httpclient.New(httpclient.Options{Dial: dialApp, DialTimeout: dialTimeout}),
-		idle: idleConns{to: map[string][]*appConn{}}, errorLog: log.New(o.Log, "", 0),
+		idle: idleConns{to: map[context.Context][]*appConn{}}, errorLog: log.New(o.Log, "", 0),
 		spool:          spool.New(o.BufferDir, o.Space),
 		fullBuffersLog: o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: fullBuffersLogInterval}),
 	}

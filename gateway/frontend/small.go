@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -9,14 +8,14 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
-
-	"yr/pkg/httpclient"
-	"yr/workloads/services"
+	"time"
 )
 
 // A fast path for small requests to local applications. It sends the parsed request as a frame (frames.go), with one write and no
@@ -25,8 +24,8 @@ import (
 // smallBody is the largest body on the fast path, in bytes.
 const smallBody = 16 << 10
 
-// addedHeaders is how many headers rewriteForApp adds. Reserving them keeps the map from growing.
-const addedHeaders = 5
+// maxPooledHeaders keeps a map that one request has made large from slowing the requests after it.
+const maxPooledHeaders = 64
 
 // hopHeaders concern one connection, and are not passed on.
 var hopHeaders = [...]string{"Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
@@ -54,48 +53,54 @@ func readSmall(w http.ResponseWriter, r *http.Request) (body []byte, small bool)
 	return body, n == len(body)
 }
 
-// proxySmall is proxy on the fast path.
+// proxySmall is proxyHTTP on the fast path. It needs no context or timer of its own: the timeout is the connection's
+// deadline, and the end of the instance closes the connection.
 //
 // hot: once per request.
-func (h *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http.Request, to upstream, app *services.App, body []byte) error {
-	c := h.idle.take(app)
+func (h *Handler) proxySmall(w http.ResponseWriter, x *exchange) (err error) {
+	caller := x.r.Context()
+	c := h.idle.take(x.app)
 	old := c != nil
 	if !old {
-		dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
-		conn, err := app.DialFrames(dialCtx)
-		cancel()
-		if err != nil {
-			return &httpclient.DialError{Err: err}
+		if c, err = dialFrames(caller, x.app); err != nil {
+			return err
 		}
-		c = &appConn{Conn: conn, in: bufio.NewReader(conn)}
 	}
-	stop, reusable := context.AfterFunc(ctx, func() { _ = c.Close() }), false
+	stop, reusable := context.AfterFunc(caller, c.close), false
 	defer func() {
-		if !stop() || !reusable || !h.idle.put(app, c) {
-			_ = c.Close()
+		if !stop() || !reusable || !h.idle.put(x.app, c) {
+			c.close()
 		}
 	}()
 
-	err := sendSmall(c, r, to, body)
+	_ = c.SetDeadline(x.deadline)
+	err = sendSmall(c, x)
 	unread := err != nil
 	if err == nil {
 		_, err = c.in.Peek(1)
 		unread = errors.Is(err, syscall.ECONNRESET) // a Unix socket was closed with bytes in it
 	}
-	if err != nil && old && ctx.Err() == nil && (unread || repeatable(r)) {
-		return errStale
-	}
+	stale := err != nil && old && (unread || repeatable(x.r))
 	var resp *http.Response
 	if err == nil {
 		resp, err = readResponse(c.in) //nolint:bodyclose // its connection is closed, or has nothing left of it
 	}
-	if err != nil {
-		return cmp.Or(context.Cause(ctx), err)
-	}
-	dropHopHeaders(resp.Header)
-	if err := to.onResponse(resp); err != nil {
+	switch {
+	case err == nil:
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return errNoResponse
+	case caller.Err() != nil:
+		return err
+	case x.app.Ctx.Err() != nil:
+		return errProcessEnded
+	case stale:
+		return errStale
+	default:
 		return err
 	}
+	_ = c.SetDeadline(time.Time{})
+	dropHopHeaders(resp.Header)
+	x.onResponse(resp)
 	if err := relay(w, resp); err != nil {
 		panic(http.ErrAbortHandler) // so that the client sees that the response is incomplete
 	}
@@ -103,22 +108,34 @@ func (h *Handler) proxySmall(ctx context.Context, w http.ResponseWriter, r *http
 	return nil
 }
 
-var requestBuffers = sync.Pool{New: func() any { return new([]byte) }}
+// outgoing is the memory in which sendSmall rewrites and encodes a request.
+type outgoing struct {
+	request http.Request
+	url     url.URL
+	frame   []byte
+}
 
-func sendSmall(c *appConn, r *http.Request, to upstream, body []byte) error {
-	at := *r.URL
-	out := &http.Request{Method: r.Method, URL: &at, Host: cmp.Or(r.Host, to.host), Header: make(http.Header, len(r.Header)+addedHeaders)}
+var outgoings = sync.Pool{New: func() any { return &outgoing{request: http.Request{Header: http.Header{}}} }}
+
+func sendSmall(c *appConn, x *exchange) error {
+	o := outgoings.Get().(*outgoing)
+	r, out := x.r, &o.request
+	o.url = *r.URL
+	out.Method, out.URL, out.Host = r.Method, &o.url, cmp.Or(r.Host, x.app.Socket)
 	maps.Copy(out.Header, r.Header)
 	dropHopHeaders(out.Header)
-	delete(out.Header, "Content-Length")
-	if len(body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
-		out.Header["Content-Length"] = []string{strconv.Itoa(len(body))}
+	if len(x.body) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
+		out.Header["Content-Length"] = []string{strconv.Itoa(len(x.body))}
+	} else {
+		delete(out.Header, "Content-Length")
 	}
-	to.rewrite(out)
-	b := requestBuffers.Get().(*[]byte)
-	defer requestBuffers.Put(b)
-	*b = encodeRequest(*b, out, body)
-	_, err := c.Write(*b)
+	x.rewrite(out)
+	o.frame = encodeRequest(o.frame, out, x.body)
+	_, err := c.Write(o.frame)
+	if len(out.Header) <= maxPooledHeaders {
+		clear(out.Header)
+		outgoings.Put(o)
+	}
 	return err
 }
 
@@ -128,8 +145,10 @@ func dropHopHeaders(h http.Header) {
 			h.Del(strings.TrimSpace(name))
 		}
 	}
-	for _, name := range hopHeaders {
-		delete(h, name)
+	for name := range h {
+		if slices.Contains(hopHeaders[:], name) {
+			delete(h, name)
+		}
 	}
 }
 
