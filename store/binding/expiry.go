@@ -8,7 +8,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// changingExpiry marks a record whose checksum may belong to its previous expiry. A crash can leave the mark.
+// changingExpiry marks a record whose checksum may belong to its previous expiry, or a dead one that is being
+// overwritten. A crash can leave the mark.
 const changingExpiry = 0xe5
 
 // putExpiry does a Put without new memory, if r differs from the key's record in nothing but its expiry and flags.

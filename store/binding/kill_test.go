@@ -1,6 +1,7 @@
 package binding
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -31,7 +32,11 @@ func write(k uint64) (slot yr.Slot, key string, r *Record) {
 	if h.IntN(5) == 0 {
 		return yr.SlotOf("", []byte(key)), key, nil // a deletion
 	}
-	return yr.SlotOf("", []byte(key)), key, &Record{Version: k + 1, Value: make([]byte, h.IntN(2000))}
+	size := h.IntN(2000)
+	if h.IntN(3) > 0 {
+		size = 1000 // the record of such a write may be overwritten in place
+	}
+	return yr.SlotOf("", []byte(key)), key, &Record{Version: k + 1, Value: bytes.Repeat([]byte{byte(k)}, size)}
 }
 
 func TestAKilledDaemonForgetsNoKey(t *testing.T) {

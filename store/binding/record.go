@@ -49,7 +49,7 @@ func length(key []byte, r *Record) (uint64, error) {
 			len(key), len(r.Value), len(r.Extra), MaxKey, MaxValue)
 	}
 	n := headSize + len(key) + len(r.Value) + len(r.Extra)
-	if !r.Object.IsZero() {
+	if r.HasObject() {
 		n += objectSize
 	}
 	return uint64(n+7) &^ 7, nil
@@ -65,7 +65,7 @@ func (b record) write(slot yr.Slot, key []byte, r *Record) {
 	le.PutUint32(b[36:], uint32(len(r.Value))) //nolint:gosec // length has looked
 	rest := b[headSize:]
 	rest = rest[copy(rest, key):]
-	if !r.Object.IsZero() {
+	if r.HasObject() {
 		b[35] = 1
 		copy(rest, r.Object[:])
 		le.PutUint64(rest[yr.IDLen:], r.Size)

@@ -3,7 +3,6 @@ package binding
 // Segments of records: how one is begun and appended to, and which one is next.
 
 import (
-	"sync/atomic"
 	"unsafe"
 
 	"yr/pkg/yr"
@@ -68,10 +67,13 @@ func (g *segment) room() uint64 { return uint64(len(g.mem)) - g.end }
 
 func (g *segment) dead() uint64 { return g.end - segmentHead - g.live }
 
-// store64 writes a word that the next daemon must not see before what was written
-// earlier.
+// store64 writes a word that the next daemon must not see before what was written earlier. A killed process has done
+// its stores up to some instruction, so only the compiler could change their order, and a call prevents that. An atomic
+// store would also wait until all earlier stores have reached the cache.
+//
+//go:noinline
 func store64(b []byte, word uint64) {
-	atomic.StoreUint64((*uint64)(unsafe.Pointer(unsafe.SliceData(b))), word)
+	*(*uint64)(unsafe.Pointer(unsafe.SliceData(b))) = word
 }
 
 // allowedExcess returns how far the store may exceed its capacity for a record. A write of a small value waits for

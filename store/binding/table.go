@@ -2,7 +2,7 @@
 // or the object that has the bytes. It lies in shared memory that outlives the
 // daemon, so that a crash forgets no key.
 //
-// Records are appended to segments and never changed but for a state byte; a small
+// Records are appended to segments, or overwrite one of the same shape; a small
 // hash index for each slot, in ordinary memory, says where the last record of a key
 // lies. See store/DESIGN.md for why.
 package binding
@@ -31,6 +31,13 @@ type Record struct {
 	Object                   yr.ID  // has the bytes of large ones
 	Size                     uint64 // of the value, kept only with an Object
 	Extra                    []byte // whatever the owner of the key keeps with it
+}
+
+// HasObject reports whether Object is set. Unlike Object.IsZero, it neither copies the ID nor calls a function.
+//
+// hot: every key.
+func (r *Record) HasObject() bool {
+	return le.Uint64(r.Object[:])|le.Uint64(r.Object[8:])|uint64(le.Uint32(r.Object[16:])) != 0
 }
 
 // Table is not safe for concurrent use: whoever decides about keys has a lock.
@@ -76,20 +83,27 @@ func Open(s *store.Store, purpose string) (*Table, error) {
 }
 
 // Get returns what key is bound to, expired or not.
-//
-// hot: every read of a key.
 func (t *Table) Get(slot yr.Slot, key []byte) (r Record, ok bool) {
+	ok = t.Load(slot, key, &r)
+	return r, ok
+}
+
+// Load is Get into r. Returning a Record through an interface costs as much as finding it.
+//
+// hot: every read and write of a key.
+func (t *Table) Load(slot yr.Slot, key []byte, r *Record) bool {
+	*r = Record{}
 	x := &t.slots[slot]
 	i := t.find(x, t.tag(key), key)
 	if i < 0 {
-		return Record{}, false
+		return false
 	}
 	b := t.record(x.entries[i])
 	if b[offRead] == 0 {
 		b[offRead] = 1
 	}
-	b.read(&r)
-	return r, true
+	b.read(r)
+	return true
 }
 
 // Put binds key to r, whatever it was bound to before. What r points to is copied,
@@ -109,11 +123,16 @@ func (t *Table) Put(slot yr.Slot, key []byte, r *Record) error {
 	if err != nil {
 		return err
 	}
-	e := g.append(slot, key, r, n)
 	tag := t.tag(key)
 	x := &t.slots[slot]
-	if i := t.find(x, tag, key); i >= 0 {
+	i := t.find(x, tag, key)
+	e := g.append(slot, key, r, n)
+	if i >= 0 {
 		old := x.entries[i]
+		if b, last := t.record(old), record(g.mem[offset(e):]); b.sameShape(last) {
+			g.overwrite(b, last)
+			return nil
+		}
 		x.entries[i] = tag | e
 		t.bury(old)
 	} else {
