@@ -41,7 +41,7 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 			writes = writes[:len(writes)-1]
 			break
 		}
-		large = large || !write.Object.IsZero()
+		large = large || w.Value.Kind == wire.Placed
 		w.Nested.Each(func(key []byte) { write.Nested = append(write.Nested, key) })
 		w.Nested = nil
 	}

@@ -23,12 +23,12 @@ type terms struct {
 //
 // hot: every key that is written.
 func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byte) yr.Code {
-	old, exists := n.records.table.Get(slot, key)
-	exists = exists && !n.lapsed(slot, key, &old)
-	switch code := n.unavailable(&old); {
+	old := &n.records.loaded
+	exists := n.records.table.Load(slot, key, old) && !n.lapsed(slot, key, old)
+	switch code := n.unavailable(old); {
 	case code == yr.ObjectNotFound:
-		n.remove(slot, key, &old)
-		old, exists = Record{}, false
+		n.remove(slot, key, old)
+		*old, exists = Record{}, false
 	case code != yr.OK && t.absent:
 		return code
 	case !exists && t.absent && n.isLostFor(t.mode, slot, key):
@@ -40,7 +40,7 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 	r.Version, r.Expires, r.Mode, r.Consistency, r.Flags = 0, 0, t.mode, t.consistency, t.flags
 	r.Value, r.Object, r.Size, r.Extra = b.Value, b.Object, b.Size, r.Extra[:0]
 	if exists {
-		if code := refuses(&old, r, t); code != yr.OK {
+		if code := refuses(old, r, t); code != yr.OK {
 			n.leases.look(slot, key) // who wrote before may not be answered yet
 			return code
 		}
@@ -58,25 +58,30 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		}
 		r.Extra = append(append(r.Extra, nested...), receipts...)
 	}
-	if n.exceedsShare(key, r, &old, exists) {
+	if n.exceedsShare(key, r, old, exists) {
 		return yr.StoreFull
 	}
 	if t.ttl > 0 {
 		r.Expires = n.wall + t.ttl
 	}
 	r.Version = n.records.nextVersion()
-	if !secondOf(b.Object, b.Value).IsZero() {
+	isLarge := r.HasObject()
+	if isLarge && !secondOf(b.Object, b.Value).IsZero() {
 		r.Flags |= twoHolders
 		n.slots[slot].seconds.inUse = true
 		if n.holders.draining[b.Object.Tag()] {
 			n.checkHoldersOf(slot)
 		}
-	} else if isReplicated(t.mode) && !b.Object.IsZero() {
+	} else if isLarge && isReplicated(t.mode) {
 		r.Flags |= twoHolders
 		n.slots[slot].seconds.inUse = true
 		n.repairLater(slot)
 	}
-	unbound, unboundSecond := old.Object, secondOf(old.Object, old.Value) // old is of the table, which now changes
+	var unbound, unboundSecond yr.ID
+	replacesObject := old.HasObject() && old.Object != b.Object
+	if replacesObject { // old is of the table, which now changes
+		unbound, unboundSecond = old.Object, secondOf(old.Object, old.Value)
+	}
 	if err := n.records.put(slot, key, r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -89,7 +94,7 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 	if len(r.Extra) > 0 && !exists {
 		n.embrace(askHold, key, r.Extra)
 	}
-	if unbound != b.Object {
+	if replacesObject {
 		n.replicas.releaseReplaced(slot, unbound, key)
 		n.replicas.releaseReplaced(slot, unboundSecond, key)
 	}
@@ -176,21 +181,21 @@ func (n *Node) lapsed(slot yr.Slot, key []byte, r *Record) bool {
 //
 // hot: every key that is read.
 func (n *Node) read(slot yr.Slot, key []byte, f *Found) (confirmed bool) {
-	r, ok := n.records.table.Get(slot, key)
-	ok = ok && !n.lapsed(slot, key, &r)
+	r := &n.records.loaded
+	ok := n.records.table.Load(slot, key, r) && !n.lapsed(slot, key, r)
 	n.leases.look(slot, key)
 	switch {
 	case !ok:
 		f.Code = n.absence(slot, key)
-	case r.Object == yr.ID{}:
+	case !r.HasObject():
 		f.Value, f.Size, f.Version, f.expires = r.Value, uint64(len(r.Value)), r.Version, r.Expires
-	case n.unavailable(&r) != yr.OK:
-		f.Code = n.unavailable(&r)
+	case n.unavailable(r) != yr.OK:
+		f.Code = n.unavailable(r)
 	default:
-		f.Binding, f.expires = bindingOf(&r), r.Expires
+		f.Binding, f.expires = bindingOf(r), r.Expires
 		n.home.reads.note(key, r.Size)
 	}
-	return !n.isUnconfirmed(&r)
+	return !n.isUnconfirmed(r)
 }
 
 // expire deletes keys whose time is over.

@@ -14,6 +14,7 @@ type records struct {
 	version uint64 // of the last write that is known here
 	written int    // bytes since the table was cleaned
 	scratch Record // saves an allocation for each key
+	loaded  Record // the same for the record that bind or read has found
 }
 
 // each visits all records of a slot. f must not change the table.

@@ -38,6 +38,7 @@ const (
 // Table holds the records: a binding.Table, which outlives the daemon, or a Memory.
 type Table interface {
 	Get(slot yr.Slot, key []byte) (Record, bool)
+	Load(slot yr.Slot, key []byte, r *Record) bool
 	Put(slot yr.Slot, key []byte, r *Record) error
 	Delete(slot yr.Slot, key []byte) bool
 	Range(slot yr.Slot, cursor uint64, limit int, f func(key []byte, r Record)) (next uint64, more bool)
@@ -71,6 +72,12 @@ func (t *Memory) Get(slot yr.Slot, key []byte) (Record, bool) {
 		return Record{}, false
 	}
 	return s.list[i].Record, true
+}
+
+// Load is Get into r.
+func (t *Memory) Load(slot yr.Slot, key []byte, r *Record) (ok bool) {
+	*r, ok = t.Get(slot, key)
+	return ok
 }
 
 // Put adds or replaces a record.

@@ -65,6 +65,11 @@ func (t *table) Get(slot yr.Slot, key []byte) (keys.Record, bool) {
 	return r, ok
 }
 
+func (t *table) Load(slot yr.Slot, key []byte, r *keys.Record) (ok bool) {
+	*r, ok = t.Get(slot, key)
+	return ok
+}
+
 // Step overwrites what was read from the table, as a compaction may.
 func (t *table) Step(int) bool {
 	for _, value := range t.lent {
