@@ -135,7 +135,7 @@ void Session::Resume(Lock &lock) {
     sent_ = received_ = 0;
     for (auto &request : requests_) request.second->OnResume();
     for (size_t i = 0; i < parts_.size(); i++) parts_[i].second->Resume(out_);
-    for (auto &request : requests_) out_.Append(request.second->frame_.bytes());
+    for (auto &[corr, request] : requests_) request->WriteFrame(out_, corr);
     out_.Begin(kAnnounced).End();
 }
 

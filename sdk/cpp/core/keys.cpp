@@ -256,6 +256,22 @@ private:
     std::vector<Place> places_;
 };
 
+// A KEY_SET. Its frame is encoded from the caller's memory, which stays valid as long as the request.
+template <typename WriteBody>
+class SetRequest final : public Request {
+public:
+    SetRequest(Session &session, uint8_t flags, WriteBody body) : Request(session), flags_(flags), body_(body) {}
+
+private:
+    void WriteFrame(Writer &out, uint64_t corr) override {
+        body_(out.Begin(kKeySet, flags_, corr));
+        out.End();
+    }
+
+    uint8_t flags_;
+    WriteBody body_;
+};
+
 void CheckWrite(const yr_key_write &write) {
     CheckKey(write.key);
     if (!write.draft && (!write.value.data || write.value.size == 0)) {
@@ -354,9 +370,10 @@ yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options
         const bool waits_for_copy = mode == YR_WRITE_THROUGH || mode == YR_DURABLE || mode == YR_REPLICATED;
         if ((waits_for_copy || second_holder) && batch_ms > 0) batch_ms += staged.LargeBytes() / kSlowestBytesPerMs;
         Lock lock = session.Enter();
-        Request request(session);
-        WriteKeySet(request.Begin(kKeySet, flags_), writes + first, staged.count, options, WireMs(batch_ms),
-                    [&](size_t i) { return staged[i]; });
+        SetRequest request(session, flags_, [&](Writer &out) {
+            WriteKeySet(out, writes + first, staged.count, options, WireMs(batch_ms),
+                        [&](size_t i) { return staged[i]; });
+        });
         Exchange(session, lock, request, batch_ms);
         ForOutcomes(request.response, staged.count, [&](const KeyOutcome &outcome, Bytes text) {
             size_t i = first + outcome.index;

@@ -25,7 +25,7 @@ Request::Request(Session &session) : session_(session), corr_(session.NewCorr())
 Request::~Request() { session_.requests_.erase(corr_); }
 
 void Request::Send() {
-    session_.out_.Append(frame_.End());
+    WriteFrame(session_.out_, corr_);
     session_.requests_.emplace(corr_, this);
 }
 

@@ -77,6 +77,8 @@ public:
 protected:
     // Handles a frame of the response, and returns false if more will follow. The default stores the frame's body.
     virtual bool OnResponse(const Frame &frame);
+    // Appends the frame, for Send and for each resend. A request with a large frame encodes it here, to save a copy.
+    virtual void WriteFrame(Writer &out, uint64_t /*corr*/) { out.Append(frame_.End()); }
     // Called when the request is resent, so the whole response will arrive again.
     virtual void OnResume() {}
     // For OnResume: replaces the frame that is resent.
