@@ -97,3 +97,24 @@ def test_no_bytes_from_outside_do_more_than_raise_frame_error(decode):
 def test_key_names_carries_its_timeout(timeout, sent):
     body = keyframes.key_names(1, keyframes.DELETE, [b"k"], 0, timeout)[16:]
     assert body[:4] == bytes([keyframes.DELETE, 0]) + sent.to_bytes(2, "little")
+
+
+def test_a_batch_of_small_values_is_encoded_like_any_other():
+    keys, values = [b"a", b"longer"], [b"x" * 4096, b"y"]
+    frame = keyframes.key_set_small(7, keys, values, keyframes.size_of_writes(keys, values), 1, 2, 3, 0, 1)
+    assert frame == keyframes.key_set(7, list(map(Write, keys, values)), 1, 2, 3, 0, 1, 0)
+
+
+@pytest.mark.parametrize(
+    ("values", "are_alike"),
+    [
+        ([b"a" * 24, b"b" * 24, b"c" * 24], True),
+        ([b"a" * 24, b"b" * 23, b"c" * 25], False),
+        ([b"a" * 24, Place(1, 2, 3, 4), b"c" * 24], False),
+    ],
+)
+def test_values_are_unpacked_together_only_if_all_are_bytes_of_one_length(values, are_alike):
+    rows = b"".join(NOBODY + wire.encode_value(value) for value in values)
+    body = keyframes.ANSWER.pack(0, 0) + keyframes.COUNT.pack(len(values)) + rows
+    answer = keyframes.decode_values(body, 0, len(body))
+    assert ([value for _, value in answer.items], answer.plain) == (values, are_alike)

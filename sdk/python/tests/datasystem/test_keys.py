@@ -114,6 +114,15 @@ def test_an_answer_may_be_larger_than_a_frame(client, name):
     assert client.delete(keys) == []
 
 
+@pytest.mark.parametrize("sizes", [(24, 24), (24, SMALL), (24, MIDDLE), (4096, 4096), (4096, MIDDLE)])
+def test_a_batch_keeps_its_order_whether_or_not_its_values_are_alike(client, name, sizes):
+    keys = [name() for _ in range(64)]
+    values = [bytes([k]) * size for k, size in enumerate([sizes[0]] * 63 + [sizes[1]])]
+    client.mset(keys, values)
+    assert client.get(keys) == values
+    assert client.get([name(), *keys]) == [None, *values]
+
+
 def test_a_key_that_stands_twice_keeps_the_first_value(client, name):
     key, other = name(), name()
     assert client.mset([key, other, key], ["first", "x", "second"]) == [key]

@@ -11,6 +11,7 @@ from . import control, wire
 from .wire import FrameError
 
 CONNECT_TIMEOUT = 10.0
+SEND_BUFFER = 256 << 10  # bytes, which the kernel doubles; the sender of a larger batch sleeps until there is room
 RECV_TICK = 0.5  # seconds a blocking read may take before the deadline is looked at again
 
 
@@ -42,6 +43,7 @@ def connect_socket(path: str) -> socket.socket:
     sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         sock.settimeout(CONNECT_TIMEOUT)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER)
         sock.connect(path)
         return sock
     except BaseException:

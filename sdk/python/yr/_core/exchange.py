@@ -110,6 +110,6 @@ def _answer(data: bytes, corr: int) -> int:
         return 0
     if kind == wire.KEY_VALUES and length + 16 >= _ONE_VALUE:
         _, ntext, n, _, value, _, _, _ = _unpack_values(data, 16)
-        if n != 1 or ntext or value != wire.INLINE:
+        if ntext or value != wire.INLINE or (n != 1 and not keyframes.alike(data, 16, length + 16)):
             return 0
     return int(length) + 16

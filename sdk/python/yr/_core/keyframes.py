@@ -42,6 +42,9 @@ ONE_VALUE = Struct("<iHI20sBBHI")  # a KEY_VALUES body without a text, as far as
 PART = Struct("<QQ")
 OUTCOME = Struct("<IiQ")
 ALL_DONE = bytes(10)  # the body of a KEY_DONE that has nothing to tell
+_FIRST_ROW = ANSWER.size + COUNT.size  # where the values of a KEY_VALUES body without a text begin
+_ROW_HEAD = ID_LEN + VALUE_HEAD.size  # bytes before each value
+_WRITE_HEAD = KEY_LEN.size + VALUE_HEAD.size  # bytes of a write besides its key and value
 
 
 class Write(NamedTuple):
@@ -113,15 +116,21 @@ def key_set(
     return HEADER.pack(len(body), KEY_SET, 0, 0, corr) + body
 
 
+def size_of_writes(keys: list, values: list) -> int:
+    """Return how many bytes the writes of inline values take in a KEY_SET."""
+    return sum(map(len, keys)) + sum(map(len, values)) + _WRITE_HEAD * len(keys)
+
+
 def key_set_small(
-    corr: int, keys: list, values: list, ttl: int, timeout: int, mode: int, existence: int, consistency: int
+    corr: int, keys: list, values: list, size: int, ttl: int, timeout: int, mode: int, existence: int, consistency: int
 ) -> bytes:
-    """hot: return a KEY_SET frame for values that are short bytes: no line of Python runs for each of them."""
-    parts = [b""] * (4 * len(keys))
-    parts[::4], parts[1::4] = _name_heads.of(keys), keys
-    parts[2::4], parts[3::4] = _value_heads.of(values), values
-    body = SET_FIELDS.pack(ttl, timeout, mode, existence, consistency, 0, len(keys)) + b"".join(parts)
-    return HEADER.pack(len(body), KEY_SET, 0, 0, corr) + body
+    """hot: return a KEY_SET frame for short bytes, which are copied once. ``size`` is their :func:`size_of_writes`."""
+    parts = [b""] * (1 + 4 * len(keys))
+    parts[1::4], parts[2::4] = _name_heads.of(keys), keys
+    parts[3::4], parts[4::4] = _value_heads.of(values), values
+    fields = SET_FIELDS.pack(ttl, timeout, mode, existence, consistency, 0, len(keys))
+    parts[0] = HEADER.pack(len(fields) + size, KEY_SET, 0, 0, corr) + fields
+    return b"".join(parts)
 
 
 def key_get(corr: int, keys: list, timeout: int, ranges: list | None = None) -> bytes:
@@ -161,19 +170,27 @@ def decode_done(buf: bytes, pos: int, end: int) -> Answer:
     return Answer(code, text, [Outcome(*OUTCOME.unpack_from(buf, p)) for p in range(pos, stop, OUTCOME.size)])
 
 
-@functools.lru_cache(maxsize=64)
-def _row(size: int) -> Struct:
-    return Struct(f"<{ID_LEN}x{VALUE_HEAD.size}s{size}s")
+class _Rows:
+    """The layout of ``n`` inline values of one size, as most batches have them. One call reads them all."""
+
+    def __init__(self, n: int, size: int) -> None:
+        self.heads = Struct("<" + f"{ID_LEN}xQ{size}x" * n)
+        self.expected = (int.from_bytes(VALUE_HEAD.pack(INLINE, 0, 0, size), "little"),) * n
+        self.values = Struct("<" + f"{_ROW_HEAD}x{size}s" * n)
 
 
-def _alike(buf: bytes, pos: int, end: int, n: int) -> tuple:
-    """Return the values if all are bytes of one length, as in most batches; else nothing."""
-    head = buf[pos + ID_LEN : pos + ID_LEN + VALUE_HEAD.size]
-    kind, _, ncontains, size = VALUE_HEAD.unpack(head)
-    if kind != INLINE or ncontains or n * (ID_LEN + VALUE_HEAD.size + size) != end - pos:
-        return ()
-    heads, values = zip(*_row(size).iter_unpack(memoryview(buf)[pos:end]))
-    return values if heads.count(head) == n else ()
+_rows = functools.lru_cache(maxsize=32)(_Rows)
+
+
+def alike(buf: bytes, pos: int, end: int) -> Struct | None:
+    """hot: return what unpacks the values of a successful KEY_VALUES body, if all are bytes of one length."""
+    if end - pos < ONE_VALUE.size:
+        return None
+    code, ntext, n, _, kind, _, _, size = ONE_VALUE.unpack_from(buf, pos)
+    if code or ntext or kind != INLINE or n * (_ROW_HEAD + size) != end - pos - _FIRST_ROW:
+        return None
+    rows = _rows(n, size)
+    return rows.values if rows.heads.unpack_from(buf, pos + _FIRST_ROW) == rows.expected else None
 
 
 def decode_values(buf: bytes, pos: int, end: int) -> Answer:
@@ -187,11 +204,9 @@ def decode_values(buf: bytes, pos: int, end: int) -> Answer:
             return Answer(0, "", [(b"", buf[pos : pos + size])], True)
         if n == 1 and not code and not ntext and kind == PLACE and end - pos == ONE_VALUE.size + PLACE_FIELDS.size:
             return Answer(0, "", [(id, Place(*PLACE_FIELDS.unpack_from(buf, pos + ONE_VALUE.size)))])
+    if layout := alike(buf, pos, end):
+        return Answer(0, "", list(zip(itertools.repeat(b""), layout.unpack_from(buf, pos + _FIRST_ROW))), True)
     code, text, n, pos = _answer_head(buf, pos, end)
-    if n > 1 and end - pos > ID_LEN + VALUE_HEAD.size:
-        values = _alike(buf, pos, end, n)
-        if values:
-            return Answer(code, text, list(zip(itertools.repeat(b""), values)), True)
     items = []
     for _ in range(n):
         at = pos + ID_LEN

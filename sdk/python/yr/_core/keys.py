@@ -164,13 +164,13 @@ class Keys:
         self, keys: list, values: list, timeout: int, mode: int = 0, ttl: int = 0, existence: int = 0
     ) -> Answer | None:
         """hot: bind many keys to bytes in one frame; ``None`` if they do not all fit into one."""
-        size = sum(map(len, values)) + sum(map(len, keys)) + 16 * len(keys)
+        size = keyframes.size_of_writes(keys, values)
         if size > BATCH_BYTES or len(keys) > BATCH_KEYS or max(map(len, values)) > self.inline_max:
             return None
         if mode and not self._check_mode(mode):
             return _NO_PROMISES
         corr = self._number()
-        frame = keyframes.key_set_small(corr, keys, values, ttl, timeout, mode, existence, 1)
+        frame = keyframes.key_set_small(corr, keys, values, size, ttl, timeout, mode, existence, 1)
         return self._ask(corr, frame, timeout, self._take_done)
 
     def _lacks_second_holders(self, flags: int) -> bool:
@@ -366,7 +366,8 @@ class Keys:
             self._session.coming.add(corr)
         else:
             if corr in begun:
-                answer = answer._replace(items=begun.pop(corr) + answer.items)
+                plain = answer.plain and all(type(value) is bytes for _, value in begun[corr])
+                answer = answer._replace(items=begun.pop(corr) + answer.items, plain=plain)
             self._requests.pop(corr, None)
             self._objects.set(corr, answer)
 

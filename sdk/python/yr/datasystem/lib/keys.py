@@ -371,8 +371,8 @@ def encoded(keys: list[str], limit: int = MAX_KEYS) -> list[bytes]:
     if not 0 < len(keys) <= limit:
         raise Failed(status.INVALID, f"{len(keys)} keys in one call; give 1 to {limit}")
     try:
-        names = [key.encode() for key in keys]
-    except AttributeError:
+        names = list(map(str.encode, keys))
+    except TypeError:
         raise TypeError("a key is a str") from None
     if not all(names):
         raise Failed(status.INVALID, NO_KEY)
