@@ -52,7 +52,13 @@ func BenchmarkFastAPI(b *testing.B) {
 				r.add(url, rate)
 				p50, _ := vegeta(b, url, int(rate/2))
 				r.add(url+" p50", p50)
+				_, p50 = wrk(b, url, 1, 0)
+				r.add(url+" alone", p50)
 			}
+		}
+		if round > 0 { // vegeta shares the cores, so half of a higher peak leaves less of the machine idle
+			p50, _ := vegeta(b, onYr, int(r[behindNginx][round-1]/2))
+			r.add("same rate", p50)
 		}
 	}
 	table := figures.NewTable(os.Stdout)
@@ -63,6 +69,10 @@ func BenchmarkFastAPI(b *testing.B) {
 	table.Row("p50 of uvicorn at half of its peak", "us", r[onUvicorn+" p50"], nil, "")
 	table.Row("p50 behind nginx at half of that peak", "us", r[behindNginx+" p50"], nil, "")
 	table.Row("p50 on yr at half of its peak, to that behind nginx", "us", r[onYr+" p50"], r.ratio(onYr+" p50", behindNginx+" p50"), "<= 1")
+	table.Row("p50 on yr at half of nginx's peak, to that behind nginx", "us", r["same rate"],
+		r.ratio("same rate", behindNginx+" p50"), "")
+	table.Row("p50 of one client on yr, to that behind nginx", "us", r[onYr+" alone"],
+		r.ratio(onYr+" alone", behindNginx+" alone"), "")
 	table.Print()
 }
 
