@@ -41,8 +41,9 @@ type reader struct {
 	conn       *Conn
 	handler    Handler
 	buf        []byte
-	start, end int   // the unhandled part of buf
-	err        error // why it reads no more
+	start, end int            // the unhandled part of buf
+	err        error          // why it reads no more
+	local      *socket.Reader // reads a Unix socket; nil if Stream.Read does
 	sock       *gated
 	relieved   bool // relieve was called since the last blocking read
 	long       bool // the last read reached longRead
@@ -56,9 +57,14 @@ func (c *Conn) Throttle() { c.throttled = true }
 // nil when the peer closed in between two frames.
 func (c *Conn) Serve(h Handler) error {
 	r := &reader{conn: c, handler: h, buf: make([]byte, readBuffer)}
+	if c.raw != nil && !socket.RaceDetector {
+		r.local = socket.NewReader(c.raw)
+	}
 	for reads := 1; r.err == nil; reads++ {
 		if reads%busyReads == 0 && r.sock == nil {
-			r.sock = c.busy()
+			if r.sock = c.busy(); r.sock != nil {
+				r.local = r.sock.Reader
+			}
 		}
 		r.read()
 		r.handle()
@@ -97,16 +103,16 @@ func (c *Conn) busy() *gated {
 //
 // hot: once per read.
 func (r *reader) read() {
-	if r.sock == nil {
+	if r.local == nil {
 		r.fill(r.conn.nc.Read)
 		return
 	}
-	if r.spin() {
+	if r.sock != nil && r.spin() {
 		return
 	}
 	waited := false
 	n := r.fill(func(b []byte) (n int, err error) {
-		n, waited, err = r.sock.ReadOrWait(b)
+		n, waited, err = r.local.ReadOrWait(b)
 		return n, err
 	})
 	if waited {

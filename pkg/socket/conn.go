@@ -27,7 +27,7 @@ type rawConn struct {
 // An ordinary system call wakes the runtime's monitor thread, which then runs every 20 µs until the process is idle.
 // That costs several context switches for each request in a server that is idle between requests.
 func WithRawCalls(c net.Conn) net.Conn {
-	if raceDetector { // it learns only from ordinary calls that a write happens before its read
+	if RaceDetector { // it learns only from ordinary calls that a write happens before its read
 		return c
 	}
 	switch c.(type) {

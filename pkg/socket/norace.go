@@ -2,4 +2,5 @@
 
 package socket
 
-const raceDetector = false
+// RaceDetector is true in a build with the race detector.
+const RaceDetector = false

@@ -19,11 +19,10 @@ import (
 
 // Socket is a connection that uses two file descriptors. It supports one reader and one writer at a time.
 type Socket struct {
+	*Reader
 	file, epoll   *os.File
 	raw, rawEpoll syscall.RawConn
 	closed        sync.Once
-	pending       pendingRead
-	attemptRead   func(uintptr) bool // tryPendingRead, bound once
 }
 
 // New duplicates the descriptor of a connection. The caller closes the original.
@@ -40,9 +39,9 @@ func New(conn syscall.RawConn) (*Socket, error) {
 	// os.NewFile registers a descriptor with the poller only if it is non-blocking at that moment.
 	err = errors.Join(unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN}), unix.SetNonblock(epoll, true), unix.SetNonblock(fd, false))
 	s := &Socket{file: os.NewFile(uintptr(fd), "session"), epoll: os.NewFile(uintptr(epoll), "gate")}
-	s.attemptRead = s.tryPendingRead
 	s.raw, _ = s.file.SyscallConn() // fails for nil only
 	s.rawEpoll, _ = s.epoll.SyscallConn()
+	s.Reader = newReader(s.raw, s.rawEpoll)
 	if err = errors.Join(err, unix.SetNonblock(fd, true), s.epoll.SetDeadline(time.Time{})); err != nil { // SetDeadline fails if the registration failed
 		return nil, errors.Join(err, s.file.Close(), s.epoll.Close())
 	}
@@ -60,38 +59,10 @@ func (s *Socket) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// ReadOrWait is like Read, and also reports whether it had to wait.
-//
-// hot: once per read.
-func (s *Socket) ReadOrWait(b []byte) (n int, waited bool, err error) {
-	s.pending = pendingRead{b: b}
-	closed := s.rawEpoll.Read(s.attemptRead)
-	read := s.pending
-	s.pending.b = nil
-	if closed != nil {
-		return 0, true, closed
-	}
-	return read.n, read.attempts > 1, read.err
-}
-
-// pendingRead has the argument and the results of ReadOrWait. A closure would allocate them for each read.
-type pendingRead struct {
-	b           []byte
-	n, attempts int
-	err         error
-}
-
-func (s *Socket) tryPendingRead(uintptr) (done bool) {
-	read := &s.pending
-	read.attempts++
-	read.n, read.err = s.TryRead(read.b)
-	return read.n > 0 || read.err != nil
-}
-
 // TryRead is like Read, but returns 0 and no error if no data is available.
 //
 // hot: once per poll.
-func (s *Socket) TryRead(b []byte) (int, error) { return s.receive(b, 0) }
+func (s *Socket) TryRead(b []byte) (int, error) { return receive(s.raw, b, 0) }
 
 // Wait blocks until TryRead would return data or an error. It may be called while another goroutine reads.
 func (s *Socket) Wait() {
@@ -108,12 +79,12 @@ func (s *Socket) Await(most time.Duration) {
 
 func (s *Socket) readable() bool {
 	var b [1]byte
-	n, err := s.receive(b[:], unix.MSG_PEEK)
+	n, err := receive(s.raw, b[:], unix.MSG_PEEK)
 	return n > 0 || err != nil
 }
 
-func (s *Socket) receive(b []byte, flags uintptr) (n int, err error) {
-	n, errno, err := transfer(s.raw, unix.SYS_RECVFROM, b, flags)
+func receive(conn syscall.RawConn, b []byte, flags uintptr) (n int, err error) {
+	n, errno, err := transfer(conn, unix.SYS_RECVFROM, b, flags)
 	switch {
 	case err != nil || n > 0 || errno == unix.EAGAIN:
 		return n, err
