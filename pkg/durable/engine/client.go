@@ -28,7 +28,8 @@ type ClientOptions struct {
 	Voters func() []string
 	// Dial opens an authenticated connection to a node's gRPC server.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Own returns the open voter of this process, or nil. While that leads, transactions reach it without gRPC. May be nil.
+	// Own returns the open voter of this process, or nil. While that leads, transactions, ranges and watches reach it
+	// without gRPC. May be nil.
 	Own func() *Group
 	// Patience is how long one voter may take to answer before another is tried; 0: DefaultPatience.
 	Patience time.Duration
@@ -283,7 +284,7 @@ func (c *Client) Get(ctx context.Context, key string) (r durable.Record, ok bool
 // Range implements Store.
 func (c *Client) Range(ctx context.Context, from, to string, limit int) (p durable.Page, err error) {
 	err = c.ask(ctx, readOnly, pageBytes, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
-		a, err := records.Range(ctx, &pb.RangeRequest{Group: c.options.Group, From: []byte(from), To: []byte(to), Limit: int64(limit)})
+		a, err := c.readRange(ctx, records, &pb.RangeRequest{Group: c.options.Group, From: []byte(from), To: []byte(to), Limit: int64(limit)})
 		p = durable.Page{Records: decodeRecords(a.GetRecords()), More: a.GetMore(), Revision: durable.Revision(a.GetRevision())}
 		return a.GetFailure(), err
 	})
@@ -340,11 +341,8 @@ func (c *Client) send(ctx context.Context, e effect, t durable.Txn, name []byte)
 
 // deliver sends a transaction once. The group knows it as a retry whichever way it took before.
 func (c *Client) deliver(ctx context.Context, records pb.RecordsClient, r *pb.ApplyRequest) (*pb.ApplyAnswer, error) {
-	var own *Group
-	if c.options.Own != nil {
-		own = c.options.Own()
-	}
-	if own == nil || own.leading.Load() == nil {
+	own := c.ownLeader()
+	if own == nil {
 		return records.Apply(ctx, r)
 	}
 	a := applyRequest(ctx, own, proto.CloneOf(r)) // a proposal may outlive this call, and the caller's bytes
@@ -417,6 +415,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after durable.Revisio
 func (c *Client) watch(ctx context.Context, prefix string, after durable.Revision, out chan<- durable.Changes) error {
 	for {
 		var stream grpc.ServerStreamingClient[pb.WatchAnswer]
+		var direct <-chan durable.Changes // replaces the stream if the own voter leads
 		life, cancel := ctx, func() {}
 		err := c.ask(ctx, readOnly, 0, func(begin context.Context, records pb.RecordsClient) (f *pb.Failure, err error) {
 			cancel()
@@ -424,13 +423,24 @@ func (c *Client) watch(ctx context.Context, prefix string, after durable.Revisio
 			// The stream outlives the question; the question must not hang.
 			stop := context.AfterFunc(begin, cancel)
 			defer stop()
+			if own := c.ownLeader(); own != nil {
+				if direct, err = own.Watch(life, prefix, after); life.Err() != nil {
+					return nil, life.Err()
+				}
+				return failure(err), nil
+			}
+			direct = nil
 			if stream, err = records.Watch(life, &pb.WatchRequest{Group: c.options.Group, Prefix: []byte(prefix), After: uint64(after)}); err != nil {
 				return nil, err
 			}
 			a, err := stream.Recv()
 			return a.GetFailure(), err
 		})
-		if err == nil {
+		if err == nil && direct != nil {
+			stop := context.AfterFunc(c.life, cancel)
+			err = followOwn(life, direct, &after, out)
+			stop()
+		} else if err == nil {
 			err = c.follow(life, cancel, stream, &after, out)
 		}
 		cancel()

@@ -9,6 +9,7 @@ import (
 
 	"yr/pkg/durable"
 	pb "yr/pkg/durable/durablepb"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -54,8 +55,12 @@ func (s *service) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeAnswe
 	if err != nil {
 		return &pb.RangeAnswer{Failure: failure(err)}, nil
 	}
+	return rangeRequest(ctx, g, r), nil
+}
+
+func rangeRequest(ctx context.Context, g *Group, r *pb.RangeRequest) *pb.RangeAnswer {
 	p, err := g.Range(ctx, string(r.From), string(r.To), int(r.Limit))
-	return &pb.RangeAnswer{Failure: failure(err), Records: encodeRecords(p.Records), More: p.More, Revision: uint64(p.Revision)}, nil
+	return &pb.RangeAnswer{Failure: failure(err), Records: encodeRecords(p.Records), More: p.More, Revision: uint64(p.Revision)}
 }
 
 func (s *service) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyAnswer, error) {
@@ -109,9 +114,7 @@ func (s *service) Revoke(ctx context.Context, r *pb.LeaseRequest) (*pb.LeaseAnsw
 const signOfLife = 500 * time.Millisecond
 
 // untilSignOfLife has all watches speak at the same moment, so that those of one node share a packet.
-func untilSignOfLife() time.Duration {
-	return signOfLife - time.Duration(time.Now().UnixNano())%signOfLife
-}
+func untilSignOfLife() time.Duration { return retry.UntilTick(signOfLife) }
 
 func (s *service) Watch(r *pb.WatchRequest, stream grpc.ServerStreamingServer[pb.WatchAnswer]) error {
 	g, err := s.group(r.Group)
