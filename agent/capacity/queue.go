@@ -398,6 +398,9 @@ func (l *Ledger) Tick() time.Duration {
 	q := &l.queue
 	l.groups.Place()
 	l.advanceContenders()
+	if l.groups.HasPending() {
+		l.loop.KeepPace()
+	}
 	if len(q.accounts) == 0 || l.loop.Recovering() {
 		return loop.TickIdle
 	}

@@ -461,3 +461,13 @@ func (t *Table) EndGroupsOf(j Job, why string) {
 		}
 	}
 }
+
+// HasPending reports whether a group waits to be placed.
+func (t *Table) HasPending() bool {
+	for _, g := range t.groups {
+		if g.state == pending {
+			return true
+		}
+	}
+	return false
+}

@@ -3,6 +3,7 @@ package instances
 import (
 	"time"
 
+	"yr/agent/loop"
 	"yr/pkg/yr"
 )
 
@@ -23,6 +24,9 @@ func (t *Table) Tick() {
 			in.demand.Raise()
 		}
 		in.tickIn(max(recheckInterval, time.Duration(len(t.instances))*recheckPerInstance, in.untilNextTimeout()))
+	}
+	if t.timers.DueBy(t.loop.Now().Add(loop.TickIdle)) {
+		t.loop.KeepPace()
 	}
 }
 

@@ -44,6 +44,7 @@ type Loop struct {
 	now        time.Time
 	dirty      []*Output // have frames that were queued in this critical section
 	scratch    []byte
+	pace       pace
 	closing    bool
 	frozen     bool
 	recovering bool
@@ -103,6 +104,7 @@ func (l *Loop) Unlock(dirty []Flusher) []Flusher {
 	if l.BeforeUnlock != nil {
 		l.BeforeUnlock()
 	}
+	l.noteSection()
 	for _, out := range l.dirty {
 		out.finish()
 		dirty = append(dirty, out.conn)

@@ -38,13 +38,19 @@ func (t *Timers[T]) Set(timer *Timer, value T, at time.Time) {
 // Stop removes a timer, if it is set.
 func (t *Timers[T]) Stop(timer *Timer) { t.heap.Remove(timer) }
 
+// DueBy reports whether a value is due at the given time.
+func (t *Timers[T]) DueBy(at time.Time) bool {
+	if t.heap.Len() == 0 {
+		return false
+	}
+	_, key := t.heap.First()
+	return key.Major <= int64(at.Sub(t.origin))
+}
+
 // TakeDue removes and returns the values that are due.
 func (t *Timers[T]) TakeDue(now time.Time) (due []T) {
-	for t.heap.Len() > 0 {
-		first, key := t.heap.First()
-		if key.Major > int64(now.Sub(t.origin)) {
-			break
-		}
+	for t.DueBy(now) {
+		first, _ := t.heap.First()
 		t.heap.Remove(first.timer)
 		due = append(due, first.value)
 	}

@@ -249,7 +249,7 @@ func (r *Router) run(ctx context.Context) {
 		case <-r.loop.Woken():
 		case <-t.C:
 		}
-		r.loop.Do(func() { t.Reset(r.tick()) })
+		t.Reset(r.loop.Tick(r.tick))
 	}
 }
 
@@ -264,6 +264,9 @@ func (r *Router) tick() time.Duration {
 	next = min(next, r.failOver(), r.workers.Tick(), r.capacity.Tick())
 	r.instances.Tick()
 	r.tickDrain()
+	if r.drain.active {
+		r.loop.KeepPace()
+	}
 	return min(next, r.objects.Tick())
 }
 

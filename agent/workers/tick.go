@@ -116,9 +116,12 @@ func (t *Table) tickWorkers() time.Duration {
 	k.spare = changed[:0]
 	switch {
 	case k.workers[delaying] > 0:
-		return min(next, loop.TickBusy)
+		t.loop.TickWhileChanging(loop.TickBusy)
 	case k.workers[running] > 0 || len(k.changed) > 0:
-		return min(next, tickRunning)
+		t.loop.TickWhileChanging(tickRunning)
+	}
+	if len(k.changed)+len(k.backlogged) > 0 || k.timers.DueBy(t.loop.Now().Add(loop.TickIdle)) {
+		t.loop.KeepPace()
 	}
 	return next
 }
