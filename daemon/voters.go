@@ -24,7 +24,7 @@ const (
 // reconcileMasters keeps this master's list of masters current, and on the leader also the voters.
 func (d *Daemon) reconcileMasters(ctx context.Context) {
 	m := d.masters
-	for ; ctx.Err() == nil; retry.Sleep(ctx, reconcileInterval) {
+	for ; ctx.Err() == nil; retry.SleepUntilTick(ctx, reconcileInterval) {
 		known, err := m.cluster.Facts().Masters(ctx)
 		if err != nil {
 			continue

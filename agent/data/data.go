@@ -229,7 +229,7 @@ func (d *System[W]) run() {
 		case <-d.wake:
 		case <-t.C:
 		}
-		next := maxTickInterval
+		next := retry.UntilTick(maxTickInterval)
 		d.withLock(func() {
 			if due := d.keyState.Tick(); due != 0 {
 				next = min(next, due)

@@ -82,7 +82,7 @@ func (c *Collector) Open(context.Context) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.running.Go(func() {
-		for age := readInterval; retry.Sleep(ctx, readInterval); age += readInterval {
+		for age := readInterval; retry.SleepUntilTick(ctx, readInterval); age += readInterval {
 			c.step(ctx, age%storeInterval == 0, age%tailsInterval == 0)
 		}
 	})

@@ -177,6 +177,10 @@ func (c *Client) tellSlots(ctx context.Context) {
 				c.options.Log.Debug().Err(err).Msg("the leader has not heard how the replicas are")
 			}
 		}
-		again.Reset(master.ReportEvery)
+		delay := master.ReportEvery
+		if len(request.GetSlots()) == 0 {
+			delay = retry.UntilTick(delay)
+		}
+		again.Reset(delay)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"yr/master/internal/serial"
 	"yr/master/table"
 	"yr/pkg/cluster"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -103,11 +104,12 @@ func (s *Server) lead(life context.Context, term uint64) error {
 	if pools := s.options.Pools; pools != nil {
 		wg.Go(func() { pools.Run(ctx, ledNodes{s, r}) })
 	}
-	ticker := time.NewTicker(tick)
+	ticker := time.NewTimer(retry.UntilTick(tick))
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
+			ticker.Reset(retry.UntilTick(tick))
 			now := time.Now()
 			s.mu.Lock()
 			overdue, old := s.table.Expire(now), s.table.Forgettable(s.options.Clock.At(now))
@@ -137,7 +139,7 @@ func (s *Server) watch(r *reign) {
 			r.end(nil)
 			return
 		}
-		wait(r.life, changes, tick)
+		wait(r.life, changes, retry.UntilTick(tick))
 	}
 }
 

@@ -56,7 +56,7 @@ func (b *Budget) Run(ctx context.Context, s Sources) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { b.voters.follow(ctx, s) })
-	for retry.Sleep(ctx, resolveInterval) {
+	for retry.SleepUntilTick(ctx, resolveInterval) {
 		for kind, resolver := range s.Resolvers {
 			b.resolve(ctx, kind, resolver)
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -83,7 +84,7 @@ func (v *voterDisks) follow(ctx context.Context, s Sources) {
 		case <-ctx.Done():
 			return
 		case <-v.pollNow:
-		case <-time.After(pollInterval):
+		case <-time.After(retry.UntilTick(pollInterval)):
 		}
 	}
 }

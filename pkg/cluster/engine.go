@@ -17,12 +17,16 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"google.golang.org/grpc"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
 // A single voter elects itself at once (see campaign), so faster ticks would only cost idle CPU.
 // Several must bear a pause of one of them without electing another leader.
-const tickMs, electionMs, loneElectionMs = 100, 1000, 500
+const (
+	tickMs, electionMs         = 100, 1000
+	loneTickMs, loneElectionMs = 250, 1250 // etcd requires five ticks
+)
 
 // What keeps the member small. The registry holds some thousand keys, so etcd's
 // defaults (64 MB log segments, 10 000 entries kept in memory) are far too large.
@@ -199,7 +203,7 @@ func (e *engine) config() (*embed.Config, error) {
 	// Nobody listens for clients here: the URL is a name that etcd wants to have.
 	c.ListenClientUrls, c.AdvertiseClientUrls = nil, []url.URL{{Scheme: "unix", Host: "yr-" + e.plan.name}}
 	if !e.plan.several {
-		c.TickMs, c.ElectionMs = tickMs, loneElectionMs
+		c.TickMs, c.ElectionMs = loneTickMs, loneElectionMs
 		c.UnsafeNoFsync = !o.Fsync
 		c.ListenPeerUrls, c.AdvertisePeerUrls = nil, []url.URL{lonePeer}
 		return c, nil
@@ -242,7 +246,7 @@ func (e *engine) settle() {
 			return
 		case <-e.life.Done():
 			return
-		case <-time.After(quotaCheckInterval):
+		case <-time.After(retry.UntilTick(quotaCheckInterval)):
 			e.clearQuotaAlarm()
 		}
 	}

@@ -83,7 +83,7 @@ func (e *engine) awaitElection() bool {
 }
 
 // campaign makes a single voter elect itself as soon as it has read its log, by sending it a leadership transfer
-// message. Otherwise Raft waits a random time for a leader, which adds up to 500 ms to every start.
+// message. Otherwise Raft waits a random time for a leader, which adds up to 1.25 s to every start.
 func (e *engine) campaign() {
 	server := e.etcd.Server
 	if self := uint64(server.MemberID()); server.Leader() == 0 && server.AppliedIndex() > 0 {

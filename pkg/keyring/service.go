@@ -239,13 +239,11 @@ func (s *Service) learnFormerTokens(ctx context.Context) error {
 
 // lead does the work that the records ask for, while this master leads. Without such work it sends no request.
 func (s *Service) lead(ctx context.Context) {
-	tick := time.NewTicker(retryInterval)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(retry.UntilTick(retryInterval)):
 		case <-s.changed:
 		}
 		now := s.seen.Load()

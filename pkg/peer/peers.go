@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/descriptors"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -356,7 +357,7 @@ func (p *Peers) silent(heard int64) bool { return p.now()-heard > int64(p.pace.s
 
 // keep sends the signs of life and gives up connections that show none.
 func (p *Peers) keep() {
-	tick := time.NewTicker(p.pace.ping)
+	tick := time.NewTimer(retry.UntilTick(p.pace.ping))
 	defer tick.Stop()
 	last := p.now()
 	for {
@@ -364,6 +365,7 @@ func (p *Peers) keep() {
 		case <-p.ctx.Done():
 			return
 		case now := <-tick.C:
+			tick.Reset(retry.UntilTick(p.pace.ping))
 			// A process that stood still has not listened: the silence is its own.
 			awake := p.now()-last < int64(p.pace.silence)/2
 			last = p.now()

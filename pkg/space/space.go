@@ -80,7 +80,7 @@ func (d *Disk) Open(context.Context) error {
 	}
 	d.maintain()
 	d.running.Go(func() {
-		for retry.Sleep(ctx, measureInterval) {
+		for retry.SleepUntilTick(ctx, measureInterval) {
 			d.maintain()
 		}
 	})

@@ -203,7 +203,7 @@ func (t *Table[K]) Run(ctx context.Context) {
 		changed = t.m.Changed()
 		t.releaseKeys(ctx)
 		t.evictStale(ctx, &watch)
-		tick = time.After(t.m.LeaseTTL / 5)
+		tick = time.After(retry.UntilTick(t.m.LeaseTTL / 5))
 	}
 	for k, e := range t.owned() {
 		if t.m.release(ctx, t.key(k), e.Owner) != nil {

@@ -124,7 +124,7 @@ func (s *Sandboxes) maintain() {
 				return o.storeCopy(s.ctx)
 			})
 		}
-		if !retry.Sleep(s.ctx, maintainInterval) {
+		if !retry.SleepUntilTick(s.ctx, maintainInterval) {
 			return
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/retry"
 	"yr/pkg/telemetry"
 	core "yr/pkg/yr"
 	"yr/workloads/ownership"
@@ -184,7 +185,7 @@ func (s *Services) claimLoop() {
 		case <-s.ctx.Done():
 		case <-changed:
 		case <-s.acquired:
-		case <-time.After(claimInterval):
+		case <-time.After(retry.UntilTick(claimInterval)):
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (g *Group) reclaimSpace() {
 		calm     int   // intervals in a row with little log
 		counted  bool  // whether garbage includes what the previous run left
 	)
-	for retry.Sleep(g.life, reclaimInterval) {
+	for retry.SleepUntilTick(g.life, reclaimInterval) {
 		now := g.fsm.bytes.Load()
 		calm++
 		if now < logBytes || now-logBytes >= quietBytes {

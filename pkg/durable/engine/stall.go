@@ -88,7 +88,7 @@ func (t *syncTimer) check(elapsed time.Duration) time.Duration {
 
 // probeIdleDisk finds a stall while nothing is written, because the registry and the daemon use the same disk.
 func (g *Group) probeIdleDisk() {
-	for steps := uint64(0); retry.Sleep(g.life, probeInterval); steps = g.log.syncs.steps.Load() {
+	for steps := uint64(0); retry.SleepUntilTick(g.life, probeInterval); steps = g.log.syncs.steps.Load() {
 		if g.log.syncs.steps.Load() == steps {
 			began := g.probes.begin()
 			_ = g.probe() // a disk that reports an error is not stalled
@@ -113,7 +113,7 @@ func (g *Group) diskWorks() bool { return g.stalled.Load() == 0 && g.probe() == 
 
 // watchDisk runs as long as the voter.
 func (g *Group) watchDisk() {
-	for retry.Sleep(g.life, stallCheckInterval) {
+	for retry.SleepUntilTick(g.life, stallCheckInterval) {
 		stalled, withdrawn := g.checkStall(stallCheckInterval), g.withdrawn.Load()
 		switch {
 		case stalled && !withdrawn:
