@@ -69,6 +69,10 @@ bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS=
 bench-workers: setup ## the daemon's CPU time and lock time for a call, with 16 to 4096 workers that only speak the protocol (ARGS="-only methods")
 	go run ./bench/workers $(ARGS)
 
+.PHONY: bench-idle
+bench-idle: build ## the CPU time and wakeups of a master that is empty, and of one with 1000 waiting instances (ARGS="1000 120" instances and seconds)
+	PYTHONPATH=sdk/python $(PYTHON) bench/idle.py $(ARGS)
+
 .PHONY: bench-room
 bench-room: build ## the wait for room that an idle worker of another kind holds, beside an empty node (ARGS=5 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)
