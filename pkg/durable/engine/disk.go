@@ -122,8 +122,6 @@ func openTables(dir string, o tableOptions) (*pebble.DB, error) {
 	options.LBaseMaxBytes, options.TargetFileSizes[0] = o.scale.of(baseLevelBytes), o.scale.of(tableFileBytes)
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	options.DisableTableStats, options.DisableAutomaticCompactions = o.writeOnly, o.writeOnly
-	// The default scheduler polls ten times a second for a higher limit of concurrent compactions. Ours is constant.
-	options.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	return pebble.Open(dir, options)
 }
 
