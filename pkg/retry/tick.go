@@ -16,6 +16,12 @@ func UntilTick(interval time.Duration) time.Duration {
 }
 
 // SleepUntilTick waits for the next multiple of an interval. It returns false if ctx ends first.
+// It skips a multiple that is very near. A slewed wall clock could otherwise wake a loop twice for the same one.
 func SleepUntilTick(ctx context.Context, interval time.Duration) bool {
-	return Sleep(ctx, UntilTick(interval))
+	const nearFraction = 100
+	delay := UntilTick(interval)
+	if delay < interval/nearFraction {
+		delay += interval
+	}
+	return Sleep(ctx, delay)
 }
