@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import importlib.util
 import itertools
 import os
@@ -287,8 +288,8 @@ def many_references(target: Target, size: Size) -> Iterator[Round]:
         yield figures
 
 
-def create_one(target: Target, size: Size) -> Iterator[Round]:
-    """An instance, created, called once and awaited, then the next."""
+def create_one(target: Target, size: Size, pause: float = 0) -> Iterator[Round]:
+    """An instance, created, called once and awaited, then the next after ``pause`` seconds."""
     count = size.of(20, 3)
     while True:
         times, handles = [], []
@@ -298,6 +299,7 @@ def create_one(target: Target, size: Size) -> Iterator[Round]:
             target.get(target.method(handle, "ping")())
             times.append(time.perf_counter() - began)
             handles.append(handle)
+            time.sleep(pause)
         for handle in handles:
             target.retire(handle)
         yield {"p50": statistics.median(times) * 1e3, "p50.floor": floors.fork(20) * 1e3}
@@ -447,6 +449,13 @@ WORKLOADS = (
         create_one,
         (Figure("p50", "to first result, p50", "ms", FORK, at_most(15), peer_bar=5),),
         "one instance",
+    ),
+    Workload(
+        "create-spaced",
+        WIDE,
+        functools.partial(create_one, pause=0.05),
+        (Figure("p50", "to first result, p50", "ms", FORK),),
+        "one instance every 50 ms",
     ),
     Workload("create-many", WIDE, create_many, (_rate(at_least(100), "", 5),), "100 instances at once"),
     Workload(
