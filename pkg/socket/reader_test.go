@@ -19,8 +19,8 @@ func TestAReaderSeesAnEndThatArrivesWithTheLastBytes(t *testing.T) {
 		raw, err := own.SyscallConn()
 		require.NoError(t, err)
 		go func() {
-			peer.WriteString("last")
-			peer.Close()
+			_, _ = peer.WriteString("last")
+			_ = peer.Close()
 		}()
 		reader, b := socket.NewReader(raw), make([]byte, 100)
 		n, _, err := reader.ReadOrWait(b)

@@ -36,7 +36,7 @@ func write(k uint64) (slot yr.Slot, key string, r *Record) {
 	if h.IntN(3) > 0 {
 		size = 1000 // the record of such a write may be overwritten in place
 	}
-	return yr.SlotOf("", []byte(key)), key, &Record{Version: k + 1, Value: bytes.Repeat([]byte{byte(k)}, size)}
+	return yr.SlotOf("", []byte(key)), key, &Record{Version: k + 1, Value: bytes.Repeat([]byte{byte(k & 0xff)}, size)}
 }
 
 func TestAKilledDaemonForgetsNoKey(t *testing.T) {
