@@ -126,6 +126,6 @@ def _exchange(own: Runtime, method: str, target: str, traceparent: str, body: by
     if connection is None or not connection.serves(where):
         connection = _Connection(where)
     headers = (f"Traceparent: {traceparent}\r\n" if traceparent else "") + http.tenant_header(own.tenant)
-    response = connection.exchange(method, target, headers, body, _TIMEOUT)
+    response: tuple[int, bytes] = connection.exchange(method, target, headers, body, _TIMEOUT)
     _thread_state.connection = connection
     return response
