@@ -11,7 +11,7 @@ import pytest
 import yr
 from node import until
 from yr import actors
-from yr._core import actor_frames, http
+from yr._core import actor_frames, http, wire
 from yr._core.current import current
 
 
@@ -120,6 +120,19 @@ def test_an_interrupted_call_leaves_the_mailbox(counter, tmp_path):
             (tmp_path / "open").touch()
             signal.signal(signal.SIGUSR1, before)
     assert counter.add(1) == 1
+
+
+def test_a_session_may_have_1024_calls_without_a_reply(counter, tmp_path):
+    session = current().session
+    body = "/actors/{}/{}/wait\ndefault\n\n".format(*counter._address) + f'["{tmp_path}"]'
+    try:
+        for _ in range(1024):
+            session.send(wire.frame(wire.ACTOR_CALL, body.encode(), session.number()))
+        assert yr.get(yr.invoke(lambda: 7).invoke(), 60) == 7
+        session.send(wire.frame(wire.ACTOR_CALL, body.encode(), session.number()))
+        assert "at most 1024 may wait" in until(lambda: session.dead)
+    finally:
+        (tmp_path / "open").touch()
 
 
 def test_a_crash_fails_a_running_call_and_does_not_repeat_it(cluster, counter, tmp_path):
