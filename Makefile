@@ -11,7 +11,7 @@ PYTHON := .venv/bin/python
 WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w
 
 # The last release. The tests upgrade a cluster from it.
-LAST_RELEASE := 6a98b5f
+LAST_RELEASE := db4bfe2
 RELEASED := build/releases/$(LAST_RELEASE)/build/yr
 
 # `make bench NAME=keys` is the target bench-keys, and soak works alike. A NAME in the environment is ignored.

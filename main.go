@@ -12,7 +12,7 @@ import (
 )
 
 // version is set by the build: -ldflags "-X main.version=1.2.3".
-var version = "0.5.0-dev"
+var version = "0.6.0-dev"
 
 func main() {
 	cli.GoSources = goSources

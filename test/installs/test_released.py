@@ -15,7 +15,7 @@ from machine import HERE, LONG, ROOT, Machine
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.usefixtures("java_sdk")]
 
-RELEASES = ["d82a33a", "7e3a5e4", "5aa3c9e", "9f2d69f", "6a98b5f"]  # those that have these SDKs
+RELEASES = ["d82a33a", "7e3a5e4", "5aa3c9e", "9f2d69f", "6a98b5f", "db4bfe2"]  # those that have these SDKs
 BUILD = ROOT / "build"
 SDK = BUILD / "cpp" / "sdk"
 JAR = "java/yr-api-sdk-1.0.0.jar"

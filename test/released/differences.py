@@ -32,12 +32,12 @@ DIFFERENCES: dict[tuple[str, str], list[Difference]] = {}
 
 # By release.
 SETTINGS: dict[str, list[Setting]] = {
-    "0.3.0": [
+    "0.5.0": [
         Setting(
-            "test/tasks/test_streams_and_replies.py",
-            "@yr.step(undo=refund",
-            ", undo_interrupted=True",
-            "A corrected wrong result: 0.3.0 undid an interrupted step even if its undo function ignored UNKNOWN.",
+            "conftest.py",
+            '["EDITIONS"]',
+            "[:2]",
+            "The tests take the newest edition from today's SDK, and were written for edition 0.5.",
         ),
     ],
 }

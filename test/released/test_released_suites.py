@@ -1,6 +1,6 @@
 """Runs the last two releases' own end-to-end tests, taken from git, against today's binary and Python SDK.
 
-    pytest -m long test/released -k "0.4.0 and tasks"
+    pytest -m long test/released -k "0.5.0 and tasks"
 
 A released test that fails shows a break, unless differences.py lists it. A release's files and the whole output stay in
 pytest's temporary folder, where a failed test can be run again alone.
@@ -27,7 +27,7 @@ from differences import DIFFERENCES, SETTINGS, Difference, Setting
 pytestmark = [pytest.mark.long, pytest.mark.timeout(0)]
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASES = {"0.3.0": "9f2d69f5", "0.4.0": "6a98b5f3"}
+RELEASES = {"0.4.0": "6a98b5f3", "0.5.0": "db4bfe20"}
 PYTEST_SUITES = {
     # test_install.py builds a wheel from the release's sources, so it tests nothing of today.
     "sdk": ["sdk/python/tests/system", "--ignore=sdk/python/tests/system/test_install.py"],
@@ -76,7 +76,7 @@ def allow_ctrl_c() -> None:
 def run(tree: Path, *command: str) -> str:
     """Run a suite at its everyday length, and return its output. The status 1 means that tests have failed."""
     env = {name: value for name, value in os.environ.items() if name not in ("YR_LONG", "PYTHONPATH", "PYTEST_ADDOPTS")}
-    env.pop("YR_EDITION", None)  # released programs have no edition
+    env.pop("YR_EDITION", None)  # a release's tests name their own edition, or none
     env.update(YR_BIN=str(tree / "build/yr"), YR_TEST_PYTHON=sys.executable, CGO_ENABLED="0")
     with open(tree / "output.log", "w") as log:
         status = subprocess.run(command, cwd=tree, env=env, stdout=log, stderr=log, preexec_fn=allow_ctrl_c).returncode

@@ -115,7 +115,7 @@ func TestLongARotationOutlivesItsLeader(t *testing.T) {
 	require.NotEqual(t, worker.StoredToken(), gone.StoredToken())
 }
 
-func TestLongARotationWaitsForTheLastReleaseToGo(t *testing.T) {
+func TestLongARotationIncludesANodeOfTheLastRelease(t *testing.T) {
 	t.Parallel()
 	released := os.Getenv("YR_TEST_RELEASED")
 	if released == "" {
@@ -130,11 +130,6 @@ func TestLongARotationWaitsForTheLastReleaseToGo(t *testing.T) {
 	c.Whole()
 	shop := b.Issue("shop", tokens.Viewer, 0)
 	require.Equal(t, http.StatusOK, statusWith(b, a.Issue("bank", tokens.Viewer, 0).Text))
-	require.Regexp(t, `rotating the credentials.*0\.4`, a.Yr("credentials", "rotate").Err)
-
-	b.Stop()
-	b.Binary = a.Binary
-	b.Join()
 	a.MustYr("credentials", "rotate")
 	haveReplaced(t, harness.Token, a, b)
 	require.Equal(t, http.StatusOK, statusWith(b, shop.Text))

@@ -81,7 +81,7 @@ func (n *node) start(join []string) {
 		File: os.DevNull, Set: settings, Getenv: func(string) string { return "" },
 	})
 	check(err)
-	plan := &session.Plan{Master: n.master, Version: "0.5.0", Begun: time.Now()}
+	plan := &session.Plan{Master: n.master, Version: "0.6.0", Begun: time.Now()}
 	plan.Settings, err = c.Settings()
 	check(err)
 	if n.cluster.chosen.tls {

@@ -301,7 +301,11 @@ def test_a_type_checker_sees_every_name():
 
 ROOT = Path(__file__).resolve().parents[4]
 # By release: names that also accept that release's arguments, which their signatures cannot show. Each has a test.
-SECOND_FORMS = {"9f2d69f5": {"yr.ray.util.state.ActorState", "yr.ray.util.state.get_actor"}, "6a98b5f3": set()}
+SECOND_FORMS = {
+    "9f2d69f5": {"yr.ray.util.state.ActorState", "yr.ray.util.state.get_actor"},
+    "6a98b5f3": set(),
+    "db4bfe20": set(),
+}
 
 
 def ray_names(sdk: Path) -> dict[str, list | None]:
