@@ -117,14 +117,14 @@ def runaway_tenant(prefix: str) -> Iterator[None]:
 def main() -> None:
     os.environ.pop("YR_EDITION", None)
     one_license = """-sfunction_agent.args.custom_resources='{"license": 1}'"""
-    with node(*OPTIONS, "--port-policy=FIX", "--edition=0.5", one_license) as (prefix, _):
+    with node(*OPTIONS, "--port-policy=FIX", "--edition=0.6", one_license) as (prefix, _):
         token, alone, unchecked = token_of(prefix, "shop"), [], []
         with node(*OPTIONS, "--port-policy=RANDOM") as (old, _):
             old_token = token_of(old, "shop")
             for _ in range(ROUNDS):
                 unchecked.append(measure(old, old_token))
                 alone.append(measure(prefix, token))
-        report("edition 0.5 against none", unchecked, alone)
+        report("edition 0.6 against none", unchecked, alone)
         keys = keys_of(token)
         keys.mset(list(CACHE), list(CACHE.values()), WriteMode.NONE_L2_CACHE_EVICT)
         with runaway_tenant(prefix):

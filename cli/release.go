@@ -84,7 +84,7 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 	if err := requireEdition(ctx, c, req.Edition); err != nil {
 		return err
 	}
-	if req.Edition == edition.Oldest && requireEdition(ctx, c, edition.Newest) != nil {
+	if req.Edition == edition.Oldest && requireRelease(ctx, c, "an edition", "0.5") != nil {
 		req.Edition = "" // the same defaults, without the field that a node of 0.4.0 refuses
 	}
 	for _, s := range req.Services {
@@ -103,7 +103,7 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 		}
 		fmt.Fprint(out.Err, Plain(terminalCodes.ReplaceAllString(text, "")))
 	}
-	if !req.HasCommands() && requireEdition(ctx, c, edition.Newest) != nil {
+	if !req.HasCommands() && requireRelease(ctx, c, "progress", "0.5") != nil {
 		req.Progress = nil // a node of 0.4.0 has none to show, and an older one cannot stream
 	}
 	outcome, err := apps.Of(c).Release(ctx, id, req)

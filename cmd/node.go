@@ -54,7 +54,7 @@ func (a *app) runDataProgram(ctx context.Context, name string, args []string) (s
 }
 
 // firstSteps are the examples of `yr --help`.
-const firstSteps = `  yr start --master --host 127.0.0.1 --edition 0.5
+const firstSteps = `  yr start --master --host 127.0.0.1 --edition 0.6
                                       start a cluster for this machine alone
   yr new task orders                  write a project to begin with
   python program.py                   run a program (import yr; yr.init())

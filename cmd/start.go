@@ -45,13 +45,13 @@ TOML; texts need their quotes, and the shell must leave them alone. All -s
 together are one TOML document. Options win over -s, that over the environment,
 that over the file, and that over the built-in values, which
 ` + "`yr config template`" + ` shows.`,
-		Example: `  yr start --master --edition 0.5             with TLS, and the other recommended defaults
-  yr start --master --edition 0.5 --host 127.0.0.1    for this machine alone
-  yr start --master --edition 0.5 --cpus 4 --memory 8G --gpus --resource ssd=1
+		Example: `  yr start --master --edition 0.6             with TLS, and the other recommended defaults
+  yr start --master --edition 0.6 --host 127.0.0.1    for this machine alone
+  yr start --master --edition 0.6 --cpus 4 --memory 8G --gpus --resource ssd=1
   yr start --master -s 'values.log_level="DEBUG"'
   yr start --master --block true              stay until the cluster ends
   yr start --join 10.0.0.1:22770 --token-file token
-  yr start --master --edition 0.5 --masters 10.0.0.1,10.0.0.2,10.0.0.3 --token-file token    on each of the three`,
+  yr start --master --edition 0.6 --masters 10.0.0.1,10.0.0.2,10.0.0.3 --token-file token    on each of the three`,
 		Args: func(c *cobra.Command, args []string) error {
 			if f.machine.gpus && len(args) == 1 && (args[0] == "all" || isNumber(args[0])) {
 				return usagef("--gpus takes no value and offers all GPUs; to offer some, set CUDA_VISIBLE_DEVICES=0,1")
@@ -65,7 +65,7 @@ that over the file, and that over the built-in values, which
 	flags.StringVar(&f.join, "join", "", "join the cluster of the master at `HOST:PORT`, as one of its masters with --master; several with commas")
 	flags.StringVar(&f.credential, "pool-credential", "", "be a node of a pool, with the credential in this `FILE` (- is standard input); stays until the node ends, and drains it on SIGTERM or SIGUSR1")
 	f.token.add(flags)
-	flags.StringVar(&f.edition, "edition", "", "give a new cluster the defaults of this `EDITION`, such as 0.5; the cluster keeps it, and joining nodes inherit it")
+	flags.StringVar(&f.edition, "edition", "", "give a new cluster the defaults of this `EDITION`, such as 0.6; the cluster keeps it, and joining nodes inherit it")
 	flags.BoolVar(&f.tls, "tls", false, "encrypt the cluster's connections, with certificates that are made from its token; --tls=false overrides the edition")
 	flags.StringVar(&f.acmeEmail, "acme-email", "", "serve applications' hosts at ports 80 and 443 with certificates from Let's Encrypt, whose terms you accept as this `ADDRESS`")
 	f.machine.add(flags)

@@ -2,7 +2,7 @@
 
 import yr
 
-yr.init(edition="0.5")
+yr.init(edition="0.6")
 
 
 @yr.invoke

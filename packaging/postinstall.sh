@@ -41,7 +41,7 @@ if [ -n "$first" ]; then
   if [ ! -e /etc/yuanrong/config.toml ]; then
     install -m 644 /usr/share/yr/config.toml /etc/yuanrong/config.toml
   elif ! grep -qi '^[^#]*edition *=' /etc/yuanrong/config.toml; then
-    echo "yr: /etc/yuanrong/config.toml was kept. For TLS and the other recommended defaults, add edition = \"0.5\" to its [values] before the first start." >&2
+    echo "yr: /etc/yuanrong/config.toml was kept. For TLS and the other recommended defaults, add edition = \"0.6\" to its [values] before the first start." >&2
   fi
   echo "yr: to run a node, check /etc/yuanrong/service.env, then: systemctl enable --now yuanrong"
 fi

@@ -94,7 +94,7 @@ trap stop EXIT
 rm -rf "$sessions"
 start() {
   # What it says about adding nodes is long, and not for here.
-  run yr start --master --edition 0.5 --log-dir-prefix "$sessions" --host 127.0.0.1 -s 'values.cpu_num=8000' \
+  run yr start --master --edition 0.6 --log-dir-prefix "$sessions" --host 127.0.0.1 -s 'values.cpu_num=8000' \
     -s 'values.memory_num=8192' -s 'function_agent.args.custom_resources="{\"ssd\":1}"' | sed '/^To add a worker/,/command line\.$/d'
 }
 start

@@ -35,7 +35,7 @@ func TestDoctorNamesWhatProductionLacks(t *testing.T) {
 	m.Must(admin, `yr start --master --host 127.0.0.1 --edition 0.4 -s values.limits.cgroups=false`)
 	finds(`problem +masters +masters run on 1 of the 3`, `problem +tls .*\n.*--tls`, `problem +tokens .*\n.*enable_function_token_auth`,
 		`problem +limits`, `problem +backups .*no schedule.*\n.*values.backup.dir`, `problem +restore`, `problem +alerts`,
-		`problem +upgrades .*edition 0.4\n.*yr edition set 0.5`)
+		`problem +upgrades .*edition 0.4\n.*yr edition set 0.6`)
 
 	m.Must(admin, `yr stop; yr start --master --host 127.0.0.1 --tls -s values.frontend.enable_function_token_auth=true \
 		-s 'values.backup.dir="/var/lib/yr/backups"'`)

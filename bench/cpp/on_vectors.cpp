@@ -49,7 +49,7 @@ void Measure(const std::string &name) {
 }
 
 int main(int argc, char **argv) {
-    YR::SetEdition("0.5");
+    YR::SetEdition("0.6");
     YR::Init(YR::Config{}, argc, argv);
     Measure<double>("double");
     Measure<float>("float");

@@ -41,7 +41,7 @@ static void Buffers() {
 }
 
 int main(int argc, char **argv) {
-    YR::SetEdition("0.5");
+    YR::SetEdition("0.6");
     YR::Init(YR::Config{}, argc, argv);
     if (argv[argc - 1] == std::string("flood")) {
         const double began = Now();

@@ -41,7 +41,7 @@ public class Calls {
     report("echo", floor, "the floor");
     report("hop", hop, "what a process in between adds to it");
     Config config = new Config();
-    config.setEdition("0.5");
+    config.setEdition("0.6");
     YR.init(config);
     starts();
     InstanceHandler instance = YR.instance(Calls::new).invoke();

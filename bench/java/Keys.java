@@ -24,7 +24,7 @@ final class Keys {
     Socket socket =
         AFUNIXSocket.connectTo(AFUNIXSocketAddress.of(new File(System.getenv("REDIS_SOCKET"))));
     Config config = new Config();
-    config.setEdition("0.5");
+    config.setEdition("0.6");
     YR.init(config);
     try (Jedis redis = new Jedis(() -> socket);
         KVClient client = new KVClient()) {

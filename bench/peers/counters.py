@@ -42,7 +42,7 @@ class Yr:
     def start(stack: ExitStack, work: Path) -> None:
         (work / "token").touch(0o600)
         (work / "token").write_text(os.urandom(24).hex())
-        options = ["--master", "--edition=0.5", f"--masters={','.join(HOSTS)}", f"--token-file={work}/token"]
+        options = ["--master", "--edition=0.6", f"--masters={','.join(HOSTS)}", f"--token-file={work}/token"]
         starts = []
         for host in HOSTS:
             yr = [os.environ["YR_BINARY"], f"--log-dir-prefix={work / host}"]

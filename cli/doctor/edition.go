@@ -90,7 +90,7 @@ func reportEdition(c check, e edition.Edition, met []string) {
 	if len(met) > 0 {
 		found += ", and this node has used the old defaults of " + strings.Join(met, ", ")
 	}
-	if e.Before(edition.Newest) {
+	if len(edition.Changes(e, edition.Newest, edition.Cluster)) > 0 {
 		found += fmt.Sprintf("; `yr edition` shows what edition %s would change", edition.Newest)
 	}
 	c.ok("%s", found)

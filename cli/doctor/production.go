@@ -207,7 +207,7 @@ func (cl cluster) checkUpgrades(ctx context.Context, c check) error {
 			"finish the upgrade, because only neighboring versions work together; `yr nodes -o json` has each node's version")
 		return nil
 	}
-	if cl.edition.Before(edition.Newest) {
+	if len(edition.Changes(cl.edition, edition.Newest, edition.Cluster)) > 0 {
 		c.add(problem, fmt.Sprintf("the cluster has the defaults of edition %s", cl.edition),
 			fmt.Sprintf("read what `yr edition` prints, and then run `yr edition set %s`", edition.Newest))
 		return nil

@@ -35,7 +35,7 @@ class Account(actors.Actor[Balance]):
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     actors.register(Account)
     ada = Account.named("ada")
     print("after a deposit:", ada.deposit(500))

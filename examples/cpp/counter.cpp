@@ -8,7 +8,7 @@ int Total(int a, int b, int c) { return a + b + c; }
 YR_INVOKE(Counter::Create, &Counter::Add, &Counter::Get, Total)
 
 int main(int argc, char **argv) {
-    YR::SetEdition("0.5");
+    YR::SetEdition("0.6");
     YR::Init(YR::Config{}, argc, argv);
 
     std::vector<YR::ObjectRef<int>> counts;

@@ -12,7 +12,7 @@ void AddMany(YR::NamedInstance<Counter> counter, int times) {
 YR_INVOKE(Counter::Create, &Counter::Add, &Counter::Get, AddMany)
 
 int main(int argc, char **argv) {
-    YR::SetEdition("0.5");
+    YR::SetEdition("0.6");
     YR::Init(YR::Config{}, argc, argv);
 
     auto counter = YR::Instance(Counter::Create).Invoke();

@@ -1,6 +1,6 @@
 // An instance says what it needs, and is placed on a node that has it. Start one that has an "ssd":
 //
-//     yr start --master --edition 0.5 -s 'function_agent.args.custom_resources="{\"ssd\":1}"'
+//     yr start --master --edition 0.6 -s 'function_agent.args.custom_resources="{\"ssd\":1}"'
 #include <iostream>
 
 #include "counter.h"
@@ -8,7 +8,7 @@
 YR_INVOKE(Counter::Create, &Counter::Add)
 
 int main(int argc, char **argv) try {
-    YR::SetEdition("0.5");
+    YR::SetEdition("0.6");
     YR::Init(YR::Config{}, argc, argv);
 
     YR::InvokeOptions options;

@@ -8,7 +8,7 @@ import org.yuanrong.runtime.client.ObjectRef;
 public class CounterExample {
   public static void main(String[] args) throws YRException {
     Config config = new Config();
-    config.setEdition("0.5");
+    config.setEdition("0.6");
     YR.init(config);
     InstanceHandler counter = YR.instance(Counter::new).invoke();
     ObjectRef first = counter.function(Counter::add).invoke(1);

@@ -13,7 +13,7 @@ public class FunctionsExample {
 
   public static void main(String[] args) throws YRException {
     Config config = new Config();
-    config.setEdition("0.5");
+    config.setEdition("0.6");
     YR.init(config);
     List<ObjectRef> squares = new ArrayList<>();
     ObjectRef sum = YR.put(0);

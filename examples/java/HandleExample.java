@@ -17,7 +17,7 @@ public class HandleExample {
 
   public static void main(String[] args) throws YRException {
     Config config = new Config();
-    config.setEdition("0.5");
+    config.setEdition("0.6");
     YR.init(config);
     InstanceHandler counter = YR.instance(Counter::new).invoke();
     ObjectRef ones = YR.function(HandleExample::addFiveTimes).invoke(counter, 1);

@@ -10,7 +10,7 @@ import org.yuanrong.runtime.client.ObjectRef;
 public class ResourcesExample {
   public static void main(String[] args) throws YRException {
     Config config = new Config();
-    config.setEdition("0.5");
+    config.setEdition("0.6");
     YR.init(config);
     InvokeOptions options =
         new InvokeOptions.Builder().cpu(1000).memory(1024).addCustomResource("ssd", 1f).build();

@@ -111,7 +111,7 @@ def cache_of(tensors: list[Any]) -> Any:
 
 def main() -> None:
     name = sys.argv[1] if len(sys.argv) > 1 else "distilbert/distilgpt2"
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     hub = {key: value for key, value in os.environ.items() if key.startswith("HF_")}
     stage = Stage.options(yr.InvokeOptions(cpu=500, memory=1500, env_vars={"YR_DEVICE": "host", **hub}))
     prefill, decode = stage.invoke(name), stage.invoke(name)

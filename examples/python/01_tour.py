@@ -66,7 +66,7 @@ def shared_object() -> None:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     stateful_instance()
     parallel_functions()
     chained_by_reference()

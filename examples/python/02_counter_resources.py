@@ -1,6 +1,6 @@
 """Resources: an instance that asks for a core, 1024 MiB and one "ssd".
 
-    yr start --master --host 127.0.0.1 --edition 0.5 -s 'function_agent.args.custom_resources="{\\"ssd\\":1}"'
+    yr start --master --host 127.0.0.1 --edition 0.6 -s 'function_agent.args.custom_resources="{\\"ssd\\":1}"'
     python 02_counter_resources.py
     yr stop
 
@@ -41,7 +41,7 @@ def count() -> None:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     try:
         count()
     except yr.YRError as error:

@@ -28,7 +28,7 @@ def add_many(counter: yr.InstanceProxy, amount: int, times: int) -> list[int]:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     counter = Counter.invoke()
 
     seen_by_ones, seen_by_tens = yr.get([add_many.invoke(counter, 1, 5), add_many.invoke(counter, 10, 5)])

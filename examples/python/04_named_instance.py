@@ -27,7 +27,7 @@ class Visits:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     visits = Visits.with_options(name="visits", lifetime="detached", get_if_exists=True).invoke()
     print("visit number", yr.get(visits.count.invoke()))
     if "--end" in sys.argv:

@@ -26,7 +26,7 @@ def add_up(stream: str, expected: int) -> int:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     config = yr.ProducerConfig(
         delay_flush_time=5, page_size=1024 * 1024, max_stream_size=1024 * 1024 * 1024, auto_clean_up=True
     )

@@ -55,7 +55,7 @@ def large_values() -> None:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     told_by_name()
     only_the_first_wins()
     for_a_while()

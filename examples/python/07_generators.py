@@ -34,7 +34,7 @@ async def read(writer: yr.InstanceProxy) -> list[str]:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     first = 0.0
     for ref in squares.invoke(5):
         if not first:

@@ -31,7 +31,7 @@ class Account:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     account = Account.options(yr.InvokeOptions(recover_retry_times=1)).invoke()
     print("balance:", yr.get(account.deposit.invoke(100)))
 

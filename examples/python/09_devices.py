@@ -38,7 +38,7 @@ class Model:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     on_host = Model.options(yr.InvokeOptions(cpu=300, env_vars={"YR_DEVICE": "host"}))
     trainer, *replicas = (on_host.invoke() for _ in range(4))
     for step in (1, 2):

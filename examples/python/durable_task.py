@@ -30,7 +30,7 @@ def ship(order):
     return f"order {order}: {receipt}, sent in attempt {yr.tasks.current().number}"
 
 
-yr.init(edition="0.5")
+yr.init(edition="0.6")
 run = ship.options(key="order 7").start(7)
 if "--leave" in sys.argv:
     print(run.id, next(run.progress(), "has ended"))

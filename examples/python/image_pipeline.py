@@ -54,7 +54,7 @@ def histogram(image: np.ndarray) -> np.ndarray:
 
 
 def main() -> None:
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
 
     images = [photograph.invoke(seed) for seed in range(3)]
     histograms = [histogram.invoke(grey.invoke(image)) for image in images]

@@ -32,7 +32,7 @@ def main() -> None:
     batches = BATCHES_PER_CORE * (os.cpu_count() or 1)
     darts = total // batches
 
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     results = yr.get([throw.invoke(darts) for _ in range(batches)])
     yr.finalize()
 

@@ -55,7 +55,7 @@ def report(directory: Path) -> None:
     paths = sorted(path for path in directory.rglob("*") if path.suffix in (".txt", ".md"))
     if not paths:
         sys.exit(f"no .txt or .md file under {directory}")
-    yr.init(edition="0.5")
+    yr.init(edition="0.6")
     words = count_all(paths)
     yr.finalize()
     print(f"{len(paths)} files, {sum(words.values()):,} words, {len(words):,} different ones")

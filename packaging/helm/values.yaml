@@ -3,7 +3,7 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The edition of a new cluster. Empty: a first `helm install` takes 0.5, with which all ports speak TLS, and an upgrade
+# The edition of a new cluster. Empty: a first `helm install` takes 0.6, with which all ports speak TLS, and an upgrade
 # keeps what the cluster began with. Name it for a new cluster if you deploy with `helm template`, which cannot tell the two apart.
 edition: ""
 

@@ -27,11 +27,14 @@ type version struct {
 // current gets the next number with each release that stores something which the release before it would misread.
 var current = version{Format: 2, Since: "0.4.0"}
 
-// withEdition is the format of a master whose cluster has edition 0.5 or later. Release 0.4.0 would ignore the edition.
-var withEdition = version{Format: 3, Since: "0.5.0"}
+// withEdition has the formats of masters by their cluster's edition. An earlier release would ignore the edition.
+var withEdition = map[edition.Edition]version{
+	"0.5": {Format: 3, Since: "0.5.0"},
+	"0.6": {Format: 4, Since: "0.6.0"},
+}
 
 // newestFormat is the highest format that this release reads.
-var newestFormat = max(current.Format, withEdition.Format)
+var newestFormat = max(current.Format, withEdition[edition.Newest].Format)
 
 // readVersion fails with the code VersionMismatch if dir belongs to a newer release. It changes nothing.
 func readVersion(dir string) (v version, err error) {
@@ -68,12 +71,12 @@ func CheckVersion(dir string) error {
 // MarkVersion records in a locked directory that this release is about to write to it.
 func MarkVersion(dir string) error { return mark(dir, current) }
 
-// MarkEdition keeps releases that know no editions from opening the locked directory of a master that has one.
+// MarkEdition keeps releases that do not know an edition from opening the locked directory of a master that has it.
 func MarkEdition(dir string, e edition.Edition) error {
 	if !edition.Oldest.Before(e) {
 		return nil
 	}
-	return mark(dir, withEdition)
+	return mark(dir, withEdition[e])
 }
 
 func mark(dir string, least version) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/disk"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -17,6 +18,16 @@ func TestADirectoryWithoutAVersionGetsOne(t *testing.T) {
 	v, err := readVersion(dir)
 	require.NoError(t, err)
 	require.Equal(t, current, v)
+}
+
+func TestEachEditionLocksOutTheReleasesBeforeIt(t *testing.T) {
+	dir := t.TempDir()
+	for i, e := range []edition.Edition{"0.5", edition.Newest} {
+		require.NoError(t, MarkEdition(dir, e))
+		v, err := readVersion(dir)
+		require.NoError(t, err)
+		require.Equal(t, version{Format: 3 + i, Since: string(e) + ".0"}, v)
+	}
 }
 
 func TestAMoveReplacesAVersionThatWasCopiedInPart(t *testing.T) {

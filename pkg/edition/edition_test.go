@@ -34,5 +34,5 @@ func TestRaisingAClusterChangesOnlyItsOwnRules(t *testing.T) {
 		"tls", "local-token", "bucket-https", "own-new-dirs",
 		"tenant-identity", "tenant-files", "tenant-hosts", "tenant-shares", "node-credentials", "unused-names",
 	}, rules)
-	require.Empty(t, Changes("0.5", "0.5", Program))
+	require.Empty(t, Changes(Newest, Newest, Program))
 }

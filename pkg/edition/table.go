@@ -5,10 +5,10 @@ package edition
 // The first and the last edition that this release knows.
 const (
 	Oldest Edition = "0.4"
-	Newest Edition = "0.5"
+	Newest Edition = "0.6"
 )
 
-var names = []string{"0.4", "0.5"}
+var names = []string{"0.4", "0.5", "0.6"}
 
 // The rules.
 const (

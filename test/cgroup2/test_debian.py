@@ -11,7 +11,7 @@ import pytest
 from container_lab import Registry, busybox_layer, find, python_layer, until
 
 pytestmark = pytest.mark.skipif(Path(__file__).parent != Path("/opt/test"), reason="type `make test-cgroup2`")
-START = "yr start --master --host 127.0.0.1 --edition 0.5"
+START = "yr start --master --host 127.0.0.1 --edition 0.6"
 DIAGNOSE = """ps -ewwo pid,stat,time,wchan:20,args | tail -25; yr list instances; yr list sandboxes
 tail -n30 {/tmp/yr_sessions*,/var/log/yuanrong}/latest/logs/*.{log,err}"""
 LIMITS = """

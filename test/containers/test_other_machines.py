@@ -209,7 +209,7 @@ def test_new_folders_belong_to_the_container_until_the_edition_is_raised(start, 
     assert owner_of_a_result("before") >= FIRST_ID
     (state,) = json.loads(node.yr("edition", "-o", "json"))["nodes"]
     assert {"rule": "own-new-dirs", "met": True, "pending": False} in state["old"]
-    node.yr("edition", "set", "0.5")
+    node.yr("edition", "set", "0.6")
     assert owner_of_a_result("after") == ADA
 
 

@@ -53,7 +53,7 @@ def tour(page: Page, shop: Shop) -> Iterator[tuple[str, list[str]]]:
     page.locator("tbody tr", has_text="7.9 CPU").get_by_role("link").first.click()
     yield "instance", ["Why", "scheduling", "7.9 CPU"]
     visit(page, "editions")
-    yield "editions", ["The cluster has edition 0.5", "Old defaults that programs have met"]
+    yield "editions", ["The cluster has edition 0.6", "Old defaults that programs have met"]
     visit(page, "storage")
     yield "storage", ["Disks of the masters", "registry", "tasks"]
     visit(page, "memory")

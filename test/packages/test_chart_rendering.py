@@ -118,7 +118,7 @@ def test_an_install_notices_the_volumes_of_an_earlier_release(api, volumes, toke
 TOKEN = ("/api/v1", "Secret", "shop-token", {"data": {"token": base64.b64encode(b"earlier").decode()}})
 VOLUME = ("/api/v1", "PersistentVolumeClaim", "data-shop-master-0", {})
 MASTERS = ("/apis/apps/v1", "StatefulSet", "shop-master", {"spec": {"replicas": 1}})
-EDITION = ("/api/v1", "ConfigMap", "shop-edition", {"data": {"edition": "0.5"}})
+EDITION = ("/api/v1", "ConfigMap", "shop-edition", {"data": {"edition": "0.6"}})
 
 
 def render(api, present, options):
@@ -138,7 +138,7 @@ def render(api, present, options):
         pytest.param([TOKEN], "--set=tokenSecret=shop-token", True, "HTTPS", id="with the user's token"),
         pytest.param([], "--set=settings[0]=values.fs.tls.from_token=false", True, "HTTP", id="without TLS"),
         pytest.param([], "--set=tokenSecret=unseen", False, "HTTP", id="a template that sees nothing"),
-        pytest.param([], "--set=tokenSecret=unseen,edition=0.5", True, "HTTPS", id="a template with the line"),
+        pytest.param([], "--set=tokenSecret=unseen,edition=0.6", True, "HTTPS", id="a template with the line"),
         pytest.param([TOKEN, MASTERS], "--is-upgrade", False, "HTTP", id="an upgrade from 0.4.0"),
         pytest.param([TOKEN, MASTERS, EDITION], "--is-upgrade", True, "HTTPS", id="a later upgrade"),
         pytest.param([TOKEN, VOLUME], "", False, "HTTP", id="volumes of 0.4.0"),
@@ -152,11 +152,11 @@ def test_only_a_new_cluster_gets_the_edition(api, present, options, has_edition,
     assert ("ConfigMap" in rendered) == has_edition
     for kind in "StatefulSet", "Deployment":
         node = rendered[kind]["spec"]["template"]["spec"]["containers"][0]
-        assert ("--edition=0.5" in node["args"], node["readinessProbe"]["httpGet"]["scheme"]) == (has_edition, scheme)
+        assert ("--edition=0.6" in node["args"], node["readinessProbe"]["httpGet"]["scheme"]) == (has_edition, scheme)
     if "Secret" in rendered:
         token = base64.b64decode(rendered["Secret"]["data"]["token"])
         assert token.startswith(b"yrtls1.") == (scheme == "HTTPS" and not present)
 
 
 def test_an_upgrade_cannot_change_the_edition(api):
-    assert "run `yr edition set 0.5`" in render(api, [TOKEN, MASTERS], "--is-upgrade --set=edition=0.5").stderr
+    assert "run `yr edition set 0.6`" in render(api, [TOKEN, MASTERS], "--is-upgrade --set=edition=0.6").stderr

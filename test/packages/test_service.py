@@ -71,7 +71,7 @@ def test_install_run_upgrade_and_remove(sh, kind):
     sh("systemctl enable --now yuanrong")
     first = ready()
     assert sh(f"stat -c %U /proc/{first}") == "yuanrong\n"
-    assert "has edition 0.5" in sh("yr edition")
+    assert "has edition 0.6" in sh("yr edition")
     assert sh(JOBS) == "401"
     assert sh(JOBS + ' -H "Authorization: Bearer $(cat /var/lib/yuanrong/token)"') == "200"
     assert sh("cat /var/lib/yuanrong/token").strip() not in sh("journalctl -u yuanrong")

@@ -15,6 +15,6 @@ def test_a_machine_gets_its_certificate_through_the_credential(tmp_path):
         cluster.yr("credentials", "rotate")  # the credential has to follow the token
         assert yr.get(yr.invoke(lambda: 7).invoke(), 90) == 7
         assert list(tmp_path.rglob("tls/node.crt"))
-        assert ['"edition":"0.5"' in file.read_text() for file in tmp_path.rglob("membership")] == [True, True]
+        assert ['"edition":"0.6"' in file.read_text() for file in tmp_path.rglob("membership")] == [True, True]
         cluster.await_zero()
         until(lambda: "REMOVE node" in cluster.yr("audit"))

@@ -233,6 +233,9 @@ func TestWorkloadsUnderFaults(t *testing.T) {
 	}
 }
 
+// releasedEdition is the newest edition of the last release.
+const releasedEdition = "0.5"
+
 // YR_TEST_RELEASED is the binary of the last release.
 func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 	released := os.Getenv("YR_TEST_RELEASED")
@@ -240,7 +243,7 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
 	c := harness.NewComputer(t, 5)
-	c.SetEdition("")
+	c.SetEdition(releasedEdition)
 	for _, n := range c.Nodes {
 		n.Binary = released
 	}
@@ -258,7 +261,7 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 		}
 		underLoad(t, c.Others(n)[0], "warm", false, func() {
 			if i > 0 {
-				refusesNewEdition(t, c.Nodes[0], `needs yr 0\.5 on every node, but node \S+ runs 0\.4`)
+				refusesNewEdition(t, c.Nodes[0], `needs yr 0\.6 on every node, but node \S+ runs 0\.5`)
 			}
 			n.MustYr("stop")
 			n.Binary = harness.Binary(t)
@@ -276,12 +279,12 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 	require.Len(t, ids, 1, "the cluster has got one ID")
 
 	underLoad(t, c.Nodes[3], "warm", true, func() {
-		require.Contains(t, c.Nodes[3].MustYr("edition", "set", "0.5"), "tls is pending on a, b, c, d")
+		require.Contains(t, c.Nodes[3].MustYr("edition", "set", "0.6"), "has edition 0.6")
 		for _, n := range c.Nodes {
 			require.Equal(t, http.StatusUnauthorized, statusWithoutToken(n), n.Name)
 		}
-		require.Contains(t, late.TryJoin().Err, "the cluster has edition 0.5")
-		require.Contains(t, late.TryJoin("--master").Err, "the cluster has edition 0.5")
+		require.Contains(t, late.TryJoin().Err, "the cluster has edition 0.6")
+		require.Contains(t, late.TryJoin("--master").Err, "the cluster has edition 0.6")
 	})
 	mastersAre(t, c.Nodes[0], "a", "b", "c")
 	c.SetEdition(edition.Newest)
@@ -290,15 +293,15 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 	master := c.Nodes[2]
 	master.Stop()
 	downgraded := master.Command(released, "--log-dir-prefix", master.Prefix, "start", "--master").Wait()
-	require.Contains(t, downgraded.Err, "Run yr 0.5.0 or later")
+	require.Contains(t, downgraded.Err, "Run yr 0.6.0 or later")
 }
 
 func refusesNewEdition(t *testing.T, asked *harness.Node, why string) {
 	t.Helper()
 	for _, option := range []string{"--dry-run", "--dry-run=false"} {
-		require.Regexp(t, why, asked.Yr("edition", "set", "0.5", option).Err)
+		require.Regexp(t, why, asked.Yr("edition", "set", "0.6", option).Err)
 	}
-	require.Contains(t, asked.MustYr("edition"), "has edition 0.4")
+	require.Contains(t, asked.MustYr("edition"), "has edition "+releasedEdition)
 }
 
 func TestLongLargeObjectsPassToAndFromAReleasedNode(t *testing.T) {
@@ -330,7 +333,7 @@ func TestLongAnUpgradeIsNotDoneWhileAnOldMasterIsStopped(t *testing.T) {
 		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
 	c := harness.NewComputer(t, 3)
-	c.SetEdition("")
+	c.SetEdition(releasedEdition)
 	a, old := c.Nodes[0], c.Nodes[2]
 	old.Binary = released
 	c.StartMasters(3)
@@ -339,5 +342,5 @@ func TestLongAnUpgradeIsNotDoneWhileAnOldMasterIsStopped(t *testing.T) {
 	refusesNewEdition(t, a, "master c is down")
 	old.Binary = harness.Binary(t)
 	c.Again(old)
-	require.Contains(t, a.MustYr("edition", "set", "0.5"), "has edition 0.5")
+	require.Contains(t, a.MustYr("edition", "set", "0.6"), "has edition 0.6")
 }

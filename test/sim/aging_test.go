@@ -22,7 +22,7 @@ func TestDaysLeaveNothingBehind(t *testing.T) { compareAges(t, 4, 12) }
 func compareAges(t *testing.T, youngDays, oldDays int) {
 	simulate(t, "go test -tags long ./test/sim -run "+t.Name(), func(t *testing.T) {
 		c := startAging(t)
-		_, err := c.founder.current().run.Membership().RaiseEdition(t.Context(), "0.5", false) // or tenants keep their names
+		_, err := c.founder.current().run.Membership().RaiseEdition(t.Context(), edition.Newest, false) // or tenants keep their names
 		check(err)
 		young, old := c.censusOn(youngDays), c.censusOn(oldDays)
 		var leaks []string

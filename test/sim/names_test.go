@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
@@ -17,7 +18,7 @@ func takeUnusedName(t *testing.T, raised bool) {
 	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
 		c := startAging(t)
 		if raised {
-			_, err := c.founder.current().run.Membership().RaiseEdition(t.Context(), "0.5", false)
+			_, err := c.founder.current().run.Membership().RaiseEdition(t.Context(), edition.Newest, false)
 			check(err)
 		}
 		register := func(tenant yr.Tenant) error {

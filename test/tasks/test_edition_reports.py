@@ -41,10 +41,10 @@ def test_old_defaults_are_shown_to_their_tenant_and_survive_a_restart(tmp_path):
         findings = node.run("sh", "-c", '"$0" doctor --log-dir-prefix "$1" || true', YR, tmp_path)
         assert "the old defaults of exact-values, options-copy" in findings
 
-        (project / "pyproject.toml").write_text(PROJECT.format('edition = "0.5"'))
+        (project / "pyproject.toml").write_text(PROJECT.format('edition = "0.6"'))
         node.yr("deploy", ".")
         assert "bytes" in node.yr("invoke", "shop/web", "{}")
-        assert "Edition 0.5" in node.yr("apps", "show")
+        assert "Edition 0.6" in node.yr("apps", "show")
 
 
 def test_a_project_needs_no_cluster_to_see_what_would_change(tmp_path):
@@ -52,7 +52,7 @@ def test_a_project_needs_no_cluster_to_see_what_would_change(tmp_path):
         (tmp_path / "pyproject.toml").write_text(PROJECT.format(line))
         return run(YR, "edition", "--log-dir-prefix", tmp_path, cwd=tmp_path, **options)
 
-    old, new = show(""), show('edition = "0.5"')
+    old, new = show(""), show('edition = "0.6"')
     assert "have edition 0.4" in old and "strict-tasks" in old and "Then: a task fails" in old
-    assert "have edition 0.5" in new and "Then:" not in new
+    assert "have edition 0.6" in new and "Then:" not in new
     assert "name one of 0.4, 0.5" in show('edition = "7"', fails=True)

@@ -13,7 +13,7 @@ from node import TIMEOUT, until
 from test_rules import Ledger, asleep, ended
 from yr import actors, tasks
 
-PROJECT = '[tool.yr]\nname = "{}"\nmodules = ["shop"]\nsecrets = ["KEY"]\nedition = "0.5"\ncpu = 300\n'
+PROJECT = '[tool.yr]\nname = "{}"\nmodules = ["shop"]\nsecrets = ["KEY"]\nedition = "0.6"\ncpu = 300\n'
 SHOP = """
 import asyncio, dataclasses, enum, os, pydantic, yr
 from pathlib import Path
@@ -196,7 +196,7 @@ def test_other_changes_are_named_and_each_task_that_stays_has_its_reason(node, t
 def test_earlier_tasks_get_changed_secrets_only_with_the_option(node, tmp_path):
     shop = Shop(node, tmp_path, "keys", HEADS[1])
     settings = shop.code / "pyproject.toml"
-    without_edition = PROJECT.format(shop.name).replace('edition = "0.5"', "")
+    without_edition = PROJECT.format(shop.name).replace('edition = "0.6"', "")
     settings.write_text(without_edition)
     shop.deploy([])
     runs = [shop.start("read_key") for _ in range(3)]

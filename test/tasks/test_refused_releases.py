@@ -84,7 +84,7 @@ def project(node: Node, tmp_path: Path) -> Iterator[Project]:
     node.ask("DELETE", f"/yr/v1/applications/{project.name}?delete_data=1")
 
 
-@pytest.mark.parametrize("edition", ["0.4", pytest.param("0.5", marks=pytest.mark.long)])
+@pytest.mark.parametrize("edition", ["0.4", pytest.param("0.6", marks=pytest.mark.long)])
 def test_workers_and_schedules_wait_for_the_front_page(project: Project, edition: str) -> None:
     tables = WEB + worker() + '[tool.yr.schedules.often]\ncommand = "touch $MARKS/run-$YR_RELEASE"\ncron = "@every 1s"'
     project.deploy(tables, "--edition", edition)

@@ -131,7 +131,7 @@ def test_an_actor_has_the_edition_that_registered_its_class(node, monkeypatch):
         def edition(self) -> str:
             return _edition.current()
 
-    for registered, calling in ("0.5", "0.4"), ("0.4", "0.5"):
+    for registered, calling in ("0.6", "0.4"), ("0.4", "0.6"):
         monkeypatch.setenv("YR_EDITION", registered)
         actors.register(Witness)
         monkeypatch.setenv("YR_EDITION", calling)
@@ -176,8 +176,8 @@ def test_a_release_gives_its_edition_to_all_parts_and_a_rollback_restores_it(nod
         return {shown, command, service, *tasks.find("edition", "parts").start().result(TIMEOUT)}
 
     release(node, tmp_path, "")
-    assert 'edition "0.4" -> "0.5"' in release(node, tmp_path, 'edition = "0.5"')
-    assert editions() == {"0.5"}
+    assert 'edition "0.4" -> "0.6"' in release(node, tmp_path, 'edition = "0.6"')
+    assert editions() == {"0.6"}
     node.yr("apps", "rollback", "parts")
     assert editions() == {"0.4"}
 
@@ -194,8 +194,8 @@ def test_without_an_edition_changed_classes_are_only_a_warning(node, tmp_path):
     ("line", "code", "error"),
     [
         ('edition = "0.9"', "", "name one of 0.4, 0.5"),
-        ('env.YR_EDITION = "0.5"', "", "set edition in [tool.yr]"),
-        ('edition = "0.5"', "@yr.step(undo=print)\ndef pay(): ...", "step parts:pay has undo"),
+        ('env.YR_EDITION = "0.6"', "", "set edition in [tool.yr]"),
+        ('edition = "0.6"', "@yr.step(undo=print)\ndef pay(): ...", "step parts:pay has undo"),
     ],
 )
 def test_a_mistake_refuses_the_release(node, tmp_path, line, code, error):
@@ -203,12 +203,12 @@ def test_a_mistake_refuses_the_release(node, tmp_path, line, code, error):
 
 
 @pytest.mark.parametrize(
-    ("options", "variable", "expected"), [((), "", "0.5"), ((), "0.4", "0.4"), (("--edition=0.5",), "0.4", "0.5")]
+    ("options", "variable", "expected"), [((), "", "0.6"), ((), "0.4", "0.4"), (("--edition=0.6",), "0.4", "0.6")]
 )
 def test_a_service_and_a_job_take_the_option_or_the_variable_or_the_project(
     node, tmp_path, options, variable, expected
 ):
-    (tmp_path / "pyproject.toml").write_text('[tool.yr]\nedition = "0.5"\n')
+    (tmp_path / "pyproject.toml").write_text('[tool.yr]\nedition = "0.6"\n')
     code, env = tmp_path / "code", {"YR_EDITION": variable}
     code.mkdir()
     (code / "single.py").write_text(PARTS)
@@ -221,7 +221,7 @@ def test_a_service_and_a_job_take_the_option_or_the_variable_or_the_project(
 
 def test_the_workers_of_a_job_follow_the_argument_of_init(node):
     program = "import yr; yr.init(edition='0.4'); print(yr.get(yr.invoke(lambda: yr._edition.current()).invoke()))"
-    assert node.yr("job", "submit", "--edition=0.5", "--", "python", "-c", program).strip() == "0.4"
+    assert node.yr("job", "submit", "--edition=0.6", "--", "python", "-c", program).strip() == "0.4"
 
 
 def test_the_node_refuses_an_unknown_edition(node):

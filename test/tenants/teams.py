@@ -18,7 +18,7 @@ name = "app-TENANT"
 version = "1"
 
 [tool.yr]
-edition = "0.5"
+edition = "0.6"
 modules = ["site_code"]
 secrets = ["PASSWORD"]
 lasting = ["media"]
@@ -82,7 +82,7 @@ class Team:
     def variables(self, node, remote):
         """Returns the environment of a program that uses a node over TCP, or through its socket."""
         afar = {"YR_SERVER_ADDRESS": f"http://{node.server_address}", "YR_IN_CLUSTER": "false"}
-        return {**node.env, "YR_EDITION": "0.5", "YR_TOKEN": self.token, **(afar if remote else {})}
+        return {**node.env, "YR_EDITION": "0.6", "YR_TOKEN": self.token, **(afar if remote else {})}
 
     @contextlib.contextmanager
     def python(self, *argv, node=None, remote=False):

@@ -56,7 +56,7 @@ def test_a_worker_is_an_administrator_until_the_edition_is_raised(tmp_path):
         assert "tenant-identity" in node.yr("edition", "-o", "json")
         with team.python("console.py") as earlier:
             assert earlier("yr.kv_write('key', b'1')") == [None]
-            node.yr("edition", "set", "0.5")
+            node.yr("edition", "set", "0.6")
             assert "developer of tenant lab" in team.yr(*whoami)
             node.crash()
             assert earlier("[row['name'] for row in listing('tenants')], yr.get(Box.invoke().tenants.invoke())") == [

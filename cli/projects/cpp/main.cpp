@@ -23,7 +23,7 @@ int main(int argc, char **argv) {
     YR::Config config;
     // Workers load this library, which is uploaded for other nodes.
     config.loadPaths = {std::filesystem::canonical("/proc/self/exe").replace_filename("libfunctions.so")};
-    YR::SetEdition("0.5");
+    YR::SetEdition("0.6");
     YR::Init(config, argc, argv);
 
     auto sum = YR::Instance(Sum::Create).Invoke();

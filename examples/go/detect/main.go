@@ -1,6 +1,6 @@
 // Detect is a Go program whose model is written in Python: it says in which language texts are.
 //
-//	yr start --master --edition 0.5
+//	yr start --master --edition 0.6
 //	go run ./examples/go/detect
 //	go run ./examples/go/detect 'Wie geht es dir?' 'And how are you?'
 //
@@ -70,7 +70,7 @@ func run(ctx context.Context, texts []string) error {
 	if err := os.WriteFile(filepath.Join(code, "detect.py"), model, 0o600); err != nil {
 		return err
 	}
-	client, err := yr.Open(ctx, yr.Options{Edition: "0.5", CodePaths: []string{code}})
+	client, err := yr.Open(ctx, yr.Options{Edition: "0.6", CodePaths: []string{code}})
 	if err != nil {
 		return err
 	}

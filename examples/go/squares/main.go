@@ -34,7 +34,7 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	client, err := yr.Open(ctx, yr.Options{Edition: "0.5"})
+	client, err := yr.Open(ctx, yr.Options{Edition: "0.6"})
 	if err != nil {
 		return err
 	}

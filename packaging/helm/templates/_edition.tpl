@@ -12,7 +12,7 @@
 {{- define "yr.edition" -}}
 {{- $named := .Values.edition | default "" | toString }}
 {{- if include "yr.isNewCluster" . }}
-{{- $named | default "0.5" }}
+{{- $named | default "0.6" }}
 {{- else }}
 {{- $kept := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-edition" .Release.Name) | dig "data" "edition" "" }}
 {{- $masters := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-master" .Release.Name) }}

@@ -11,7 +11,7 @@ struct Rule {
 };
 
 // clang-format off
-constexpr const char *kEditions[] = {"0.4", "0.5"};  // oldest first
+constexpr const char *kEditions[] = {"0.4", "0.5", "0.6"};  // oldest first
 
 constexpr Rule kStrictTasks{"strict-tasks", "0.5",
     "a task goes on after a replay that diverged, and may repeat or skip effects",

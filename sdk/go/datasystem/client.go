@@ -6,7 +6,7 @@
 // by every process of the machine without a copy. Other machines fetch what is read
 // there.
 //
-//	c, err := datasystem.Dial(ctx, datasystem.Options{Edition: "0.5"})
+//	c, err := datasystem.Dial(ctx, datasystem.Options{Edition: "0.6"})
 //	if err != nil { ... }
 //	defer c.Close()
 //
@@ -71,7 +71,7 @@ type Options struct {
 	// AccessKey and SecretKey admit the client to a node that has access keys. Empty:
 	// DATASYSTEM_ACCESS_KEY and DATASYSTEM_SECRET_KEY. If the node has none, Dial logs a warning.
 	AccessKey, SecretKey string
-	// Edition, such as "0.5", chooses the client's defaults. Empty: $YR_EDITION, else the oldest edition.
+	// Edition, such as "0.6", chooses the client's defaults. Empty: $YR_EDITION, else the oldest edition.
 	Edition string
 }
 

@@ -2,7 +2,7 @@
 // Python, C++ or Java, makes and calls instances of their classes, shares objects, and keeps
 // keys, streams and records.
 //
-//	client, err := yr.Open(ctx, yr.Options{Edition: "0.5", CodePaths: []string{"/srv/shop"}})
+//	client, err := yr.Open(ctx, yr.Options{Edition: "0.6", CodePaths: []string{"/srv/shop"}})
 //	if err != nil { ... }
 //	defer client.Close()
 //
@@ -110,7 +110,7 @@ type Options struct {
 	// Node is another way to a daemon than its socket; it wins over Address and Socket.
 	Node session.Node
 
-	// Edition, such as "0.5", chooses the defaults of this program and of its workers. Empty: $YR_EDITION, else the
+	// Edition, such as "0.6", chooses the defaults of this program and of its workers. Empty: $YR_EDITION, else the
 	// oldest edition. With Node the variable is ignored, because the daemon's own clients must not depend on it.
 	Edition string
 }

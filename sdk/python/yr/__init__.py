@@ -6,7 +6,7 @@
     def square(n):
         return n * n
 
-    yr.init(edition="0.5")                      # joins a cluster, or starts a temporary one
+    yr.init(edition="0.6")                      # joins a cluster, or starts a temporary one
     print(yr.get([square.invoke(n) for n in range(5)]))
 
 Where to begin, for example with ``help(yr.task)``:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-EDITIONS = ("0.4", "0.5")
+EDITIONS = ("0.4", "0.5", "0.6")
 
 
 class Rule:

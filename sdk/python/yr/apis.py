@@ -102,7 +102,7 @@ def init(conf: Config | None = None, *, edition: str = "") -> ClientInfo:
         YRValueError: (4002) no connection; the text says why and what to do.
 
     Example:
-        yr.init(edition="0.5")
+        yr.init(edition="0.6")
         yr.init(yr.Config(num_cpus=4, log_level="INFO"))
     """
     conf = Config() if conf is None else conf

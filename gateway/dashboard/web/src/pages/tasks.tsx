@@ -29,7 +29,7 @@ import {
 const FILTERS = ["state", "name", "search", "project", "parent"];
 const STATES = ["waiting", "running", "succeeded", "failed", "cancelled", "timed_out"];
 
-const EXAMPLE = `yr.init(edition="0.5")
+const EXAMPLE = `yr.init(edition="0.6")
 
 @yr.task(retries=3)
 def greet(name): ...

@@ -14,7 +14,7 @@ namespace detail {
 class Client;
 }
 
-/// Names the edition, such as "0.5", whose defaults the clients get that call Init afterwards.
+/// Names the edition, such as "0.6", whose defaults the clients get that call Init afterwards.
 /// Without it, they have the edition of YR::SetEdition, or else that of $YR_EDITION.
 Status SetEdition(const std::string &edition);
 

@@ -6,7 +6,7 @@
 
 namespace YR {
 
-/// Names the edition, such as "0.5", whose defaults this program, its workers and its clients of the data system get.
+/// Names the edition, such as "0.6", whose defaults this program, its workers and its clients of the data system get.
 /// It wins over $YR_EDITION. Throws 1001 for an unknown edition, and 4001 for a change between Init and Finalize.
 /// A worker keeps the edition of its job.
 void SetEdition(const std::string &edition);

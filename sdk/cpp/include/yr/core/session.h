@@ -16,7 +16,7 @@
  *   role               "driver" (default): begins a job; "worker": see worker.h; "data": keys and streams only
  *   language           required: "cpp", "java"; the default for functions
  *   language_version
- *   edition            such as "0.5", which chooses defaults here and in the job's workers; $YR_EDITION
+ *   edition            such as "0.6", which chooses defaults here and in the job's workers; $YR_EDITION
  *   socket             the node's Unix socket; of a worker: $YR_AGENT_SOCKET
  *   address            host:port. "grpc://" may precede it; "http://" sets `remote`, "https://" also `tls`
  *   remote             use TCP even if the node is on this machine

@@ -22,7 +22,7 @@ public class Main {
 
   public static void main(String[] args) throws Exception {
     Config config = new Config();
-    config.setEdition("0.5");
+    config.setEdition("0.6");
     YR.init(config);
 
     InstanceHandler sum = YR.instance(Sum::new).invoke();

@@ -26,7 +26,7 @@ public class Config {
   private static final int DEFAULT_PORT = 31222;
 
   /**
-   * Chooses the defaults of the program and its workers, such as "0.5"; if empty, {@code
+   * Chooses the defaults of the program and its workers, such as "0.6"; if empty, {@code
    * YR_EDITION} does.
    */
   private String edition = "";
