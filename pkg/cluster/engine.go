@@ -348,7 +348,9 @@ func (e *engine) self() *membership.Member {
 func (e *engine) close(ctx context.Context) error {
 	e.closing.Store(true)
 	e.end(errStopping)
-	dead := e.member.Err() != nil && !errors.Is(e.member.Err(), ErrRemoved) && !errors.Is(e.member.Err(), errNoMember)
+	failure := e.member.Err()
+	etcdIsSound := errors.Is(failure, ErrRemoved) || errors.Is(failure, errNoMember) || errors.Is(failure, ErrOtherCluster)
+	dead := failure != nil && !etcdIsSound
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)

@@ -28,3 +28,9 @@ func LeadRaft(ctx context.Context, m *Member) error {
 	defer cancel()
 	return server.MoveLeader(ctx, uint64(server.Leader()), uint64(server.MemberID()))
 }
+
+// CompareClusters makes one of the comparisons that a running member repeats.
+func CompareClusters(ctx context.Context, m *Member) error {
+	_, err := m.engine.Load().compareClusters(ctx, m.options.Peers.others(), m.prober.hasMajority)
+	return err
+}

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -150,18 +151,74 @@ func TestGrowingByConfiguration(t *testing.T) {
 	requireValue(t, m.live[2], "k", "v")
 }
 
-func TestTwoClustersDoNotGoOnSideBySide(t *testing.T) {
-	t.Parallel()
+// twoClusters returns a stopped master with a key, and two running ones that have founded a cluster without it.
+func twoClusters(t *testing.T) *masters {
 	m := newMasters(t, 3)
 	put(t, m.open(0, m.alone(0)), "k", "v")
 	m.stop(0)
 	m.start(1, 2) // too early: they cannot know of the first, and found a cluster
+	return m
+}
+
+// requireOtherCluster waits until the first master has noticed the others, and checks that it has kept its data.
+func (m *masters) requireOtherCluster(t *testing.T, first *cluster.Member) {
+	select {
+	case <-first.Failed():
+	case <-time.After(time.Minute):
+		require.FailNow(t, "both clusters go on")
+	}
+	require.ErrorIs(t, first.Err(), cluster.ErrOtherCluster)
+	_, _, err := first.Get(t.Context(), "k")
+	require.ErrorIs(t, err, cluster.ErrOtherCluster)
+	m.stop(0)
+}
+
+func TestTwoClustersDoNotGoOnSideBySide(t *testing.T) {
+	t.Parallel()
+	m := twoClusters(t)
 	first := cluster.NewMember(m.options(0))
 	err := first.Open(t.Context())
+	if othersWereSlow := err == nil; othersWereSlow {
+		m.live[0] = first
+		m.requireOtherCluster(t, first)
+		err = first.Err()
+	}
 	require.ErrorIs(t, err, cluster.ErrOtherCluster)
-	require.ErrorContains(t, err, "etcd1")
+	require.Regexp(t, `etcd[12] .* have separate clusters`, err)
 	m.open(0, m.alone(0)) // nothing of it is lost
 	requireValue(t, m.live[0], "k", "v")
+}
+
+func TestAnotherClusterIsNoticedWhenItsMajorityReturns(t *testing.T) {
+	t.Parallel()
+	m := twoClusters(t)
+	m.stop(1)
+	m.stop(2)
+	m.start(0)
+	first := m.live[0]
+
+	m.open(1, m.options(1))
+	require.NoError(t, cluster.CompareClusters(t.Context(), first), "one of three masters cannot accept writes")
+	requireValue(t, first, "k", "v")
+
+	m.open(2, m.options(2))
+	m.requireOtherCluster(t, first)
+	m.open(0, m.alone(0))
+	requireValue(t, m.live[0], "k", "v")
+}
+
+func TestAMasterThatListensAndIsSilentIsNotReplaced(t *testing.T) {
+	t.Parallel()
+	m := newMasters(t, 3)
+	m.start(0, 1, 2)
+	m.waitVoters(0, 3)
+	m.kill(1)
+	stalled, err := net.Listen("tcp", m.voters[1].Address) // the kernel accepts connections for a paused process too
+	require.NoError(t, err)
+	defer stalled.Close()
+	put(t, m.live[0], "k", "v")
+	_, err = m.live[0].AddMember(t.Context(), "etcd1", m.voters[1].Address)
+	require.Equal(t, yr.AlreadyRunning, yr.CodeOf(err), "%v", err)
 }
 
 func TestADeadMasterIsReplaced(t *testing.T) {

@@ -111,7 +111,7 @@ func (m *Member) AddMember(ctx context.Context, name, address string) (initialCl
 		return "", err
 	}
 	if known != nil && known.IsStarted() {
-		if m.prober.anyAnswers(ctx, []Voter{{known.Name, address}}) {
+		if m.prober.mayRun(ctx, address) {
 			return "", yr.E("add a master", yr.AlreadyRunning, "%s (%s) is a running master already", known.Name, address)
 		}
 		if err := m.RemoveMember(ctx, known.ID.String()); err != nil {
@@ -141,7 +141,7 @@ func (m *Member) makeRoomForLearner(ctx context.Context, e *engine) error {
 		return nil
 	}
 	for _, l := range learners {
-		if l.IsStarted() && !m.prober.anyAnswers(ctx, []Voter{{l.Name, addressOf(l)}}) {
+		if l.IsStarted() && !m.prober.mayRun(ctx, addressOf(l)) {
 			return m.RemoveMember(ctx, l.ID.String())
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -266,6 +267,19 @@ func (p *prober) anyAnswers(ctx context.Context, voters []Voter) bool {
 		}
 	}
 	return false
+}
+
+// mayRun reports whether a master answers, or is only slow or paused: then its kernel still accepts connections.
+func (p *prober) mayRun(ctx context.Context, address string) bool {
+	_, err := p.ask(ctx, address)
+	if !os.IsTimeout(err) {
+		return err == nil
+	}
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }
 
 // survey finds out who is missing, unless that is known since a moment.

@@ -201,34 +201,6 @@ func started(members []membership.Member, address string) bool {
 	return false
 }
 
-// checkCluster compares clusters with configured masters that this one does not
-// know: two that have both founded one must never go on side by side.
-func (e *engine) checkCluster(ctx context.Context) error {
-	if !e.plan.several {
-		return nil
-	}
-	known := map[string]bool{}
-	for _, member := range e.members() {
-		for _, u := range member.PeerURLs {
-			known[strings.TrimPrefix(u, "https://")] = true
-		}
-	}
-	var strangers []Voter
-	for _, v := range e.member.options.Peers.others() {
-		if !known[v.Address] {
-			strangers = append(strangers, v)
-		}
-	}
-	answers, errs := e.member.prober.askAll(ctx, strangers)
-	for i, a := range answers {
-		if errs[i] == nil && a.cluster != e.etcd.Server.Cluster().ID().String() {
-			return &yr.Error{Op: "start etcd", Code: yr.ParamInvalid, Err: ErrOtherCluster,
-				Msg: describe(strangers[i:i+1]) + " and this master have separate clusters; run `yr reset-node` on the one whose data is not wanted, and start it again"}
-		}
-	}
-	return nil
-}
-
 // grownFile marks the directory of a member that is, or is about to be, one of
 // several. It is written first, so that a crash while growing leaves a master
 // that listens for the others.
