@@ -3,7 +3,8 @@
 # nothing to do it takes a fraction of a second.
 #
 # What it installs, and where:
-#   - the Debian packages below whose command is missing, if it may (root or sudo); it never upgrades one
+#   - the Debian packages below whose command is missing, if it may (root or sudo); it never upgrades one,
+#     and waits while another program installs packages
 #   - Go, if `go` is missing or too old for go.mod: into build/tools
 #   - the Python packages of scripts/requirements.txt: into .venv
 #   - with `scripts/setup.sh cpp` and `java`: the Debian packages below that those SDKs are built with; Maven keeps its
@@ -98,16 +99,12 @@ export PATH=$tools/bin:$PATH:/usr/sbin:/sbin # Debian gives ordinary users a PAT
 say() { printf 'setup: %s\n' "$*"; }
 die() { printf 'setup: %s\n' "$@" >&2; exit 1; }
 
-as_root() {
-  if [ "$(id -u)" = 0 ]; then "$@"; else sudo -n "$@"; fi
-}
-
 # apt_install PACKAGE...: installs them, or says what a person should type.
 apt_install() {
   command -v apt-get >/dev/null ||
     die "missing: $*" "This is no Debian-like system; install them with its own package tool and try again."
   say "installing with apt-get: $*"
-  as_root apt-get update -qq && as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null ||
+  scripts/apt.sh update -qq && scripts/apt.sh install -y -qq --no-install-recommends "$@" ||
     die "could not install: $*" "As root, type:  apt-get update && apt-get install $*"
 }
 
@@ -254,7 +251,7 @@ case ${1:-} in
       newuidmap:uidmap pasta:passt
     if [ "$(id -u)" = 0 ] && [ ! -d build/debs ]; then # for images; installing nginx would start it
       mkdir -p build/debs.new
-      (cd build/debs.new && apt-get update -qq && apt-get download -qq nginx sudo iputils-ping 2>/dev/null &&
+      (scripts/apt.sh update -qq && cd build/debs.new && apt-get download -qq nginx sudo iputils-ping 2>/dev/null &&
         for deb in *.deb; do dpkg -x "$deb" .; done) || die "could not download nginx, sudo and iputils-ping"
       mv build/debs.new build/debs
     fi
