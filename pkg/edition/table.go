@@ -49,6 +49,7 @@ const (
 	StartOnCommit           Rule = "start-on-commit"
 	WorkingDirSnapshot      Rule = "working-dir-snapshot"
 	GroupThreads            Rule = "group-threads"
+	JavaLockReuse           Rule = "java-lock-reuse"
 )
 
 var table = []Change{
@@ -236,5 +237,10 @@ var table = []Change{
 		Rule: GroupThreads, Scope: Program, Since: "0.5", Option: "`YR_WORKER_THREADS_PER_GROUP`",
 		Old: "the concurrency groups of an instance share their threads",
 		New: "each group has its own threads",
+	},
+	{
+		Rule: JavaLockReuse, Scope: Program, Since: "0.6", Option: "`KVClient.lock` for each block",
+		Old: "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
+		New: "it throws an exception",
 	},
 }

@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from node import Node, tls_values, until
 
 PYTHON_END = """
@@ -69,3 +70,20 @@ def test_a_lost_key_has_its_own_exception(node, tmp_path_factory):
         lost.yr("ds", "set", "cart:1", "v", "--mode", "replicated")
         lost.power_off()
         lost.start().run(*node.java("org.yuanrong.test.LostKeys", *lost.server_address.split(":")))
+
+
+def reuse_a_lock(node):
+    command = node.java("org.yuanrong.test.ReusedLock", *node.server_address.split(":"))
+    output = node.run("sh", "-c", '"$@" 2>&1', "-", *command)
+    assert re.findall(r"held: (\w+)", output) == ["true", "false", "false"]
+    return output
+
+
+def test_a_reused_lock_is_an_error(node):
+    assert len(re.findall("refused: .* has run without the lock", reuse_a_lock(node))) == 2
+
+
+@pytest.mark.edition("0.5")
+def test_before_edition_0_6_a_reused_lock_is_a_warning(node):
+    output = reuse_a_lock(node)
+    assert "refused" not in output and output.count("rule java-lock-reuse") == 1

@@ -94,6 +94,9 @@ constexpr Rule kWorkingDirSnapshot{"working-dir-snapshot", "0.5",
 constexpr Rule kGroupThreads{"group-threads", "0.5",
     "the concurrency groups of an instance share their threads",
     "each group has its own threads"};
+constexpr Rule kJavaLockReuse{"java-lock-reuse", "0.6",
+    "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
+    "it throws an exception"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -123,6 +126,7 @@ constexpr Rule kRules[] = {
     kStartOnCommit,
     kWorkingDirSnapshot,
     kGroupThreads,
+    kJavaLockReuse,
 };
 // clang-format on
 

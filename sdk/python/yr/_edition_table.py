@@ -36,6 +36,7 @@ class Rule:
     START_ON_COMMIT = "start-on-commit"
     WORKING_DIR_SNAPSHOT = "working-dir-snapshot"
     GROUP_THREADS = "group-threads"
+    JAVA_LOCK_REUSE = "java-lock-reuse"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -174,5 +175,10 @@ CHANGES = {
         "0.5",
         "the concurrency groups of an instance share their threads",
         "each group has its own threads",
+    ),
+    Rule.JAVA_LOCK_REUSE: (
+        "0.6",
+        "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
+        "it throws an exception",
     ),
 }

@@ -4,6 +4,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import org.yuanrong.datasystem.ConnectOptions;
 import org.yuanrong.datasystem.DataSystemException;
+import org.yuanrong.exception.YRException;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.Warnings;
 
@@ -67,6 +68,15 @@ public final class DataSystem {
             reportWorkerLost,
             options.isEnableCrossNodeConnection(),
             editionOf(options)));
+  }
+
+  /** Returns whether the edition of a client with these options has a rule. */
+  public static boolean editionHas(ConnectOptions options, String rule) {
+    try {
+      return Local.editionHas(editionOf(options), rule);
+    } catch (YRException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
   }
 
   private static String editionOf(ConnectOptions options) {

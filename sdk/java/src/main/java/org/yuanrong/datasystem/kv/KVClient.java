@@ -10,6 +10,7 @@ import org.yuanrong.datasystem.ConnectOptions;
 import org.yuanrong.datasystem.DataSystemException;
 import org.yuanrong.jni.Batch;
 import org.yuanrong.jni.DataSystem;
+import org.yuanrong.jni.EditionRules;
 import org.yuanrong.jni.NativeObject;
 import org.yuanrong.jni.Views;
 
@@ -21,14 +22,15 @@ import org.yuanrong.jni.Views;
  * A call takes up to 10 000 keys, and throws {@code DataSystemException} if it fails for all of
  * them.
  *
- * <p>In edition 0.5, increments and conditional writes are durable unless a write mode is set.
- * After the status 1001 or 1002 the change was applied once or not at all. After any other status
- * nothing was changed.
+ * <p>Without a write mode, an existing key keeps its own. From edition 0.5 on, increments and
+ * conditional writes then create durable keys. After the status 1001 or 1002 the change was applied
+ * once or not at all. After any other status nothing was changed.
  */
 public class KVClient implements AutoCloseable {
   private static final SetParam DEFAULTS = new SetParam();
 
   private final NativeObject client;
+  final boolean refusesReusedLocks;
 
   /** Connects to {@code DATASYSTEM_HOST} and {@code DATASYSTEM_PORT}. */
   public KVClient() {
@@ -38,6 +40,7 @@ public class KVClient implements AutoCloseable {
   /** Connects. */
   public KVClient(ConnectOptions options) {
     client = DataSystem.connect(DataSystem.KV, options, false);
+    refusesReusedLocks = DataSystem.editionHas(options, EditionRules.JAVA_LOCK_REUSE);
   }
 
   public void set(String key, ByteBuffer value) {
