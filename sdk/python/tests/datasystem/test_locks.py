@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
+import random
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -39,6 +41,65 @@ def test_holders_take_turns_and_their_fences_grow(client, name):
         list(pool.map(work, range(40)))
     assert fences == sorted(set(fences))
     assert client.exist([key]) == [False]
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_block_runs_only_with_the_lock_however_its_object_is_used(client, name, seed):
+    key, inside, fences = name(), [], []
+    shared = []
+    for _ in range(2):
+        shared.append(client.lock(key))
+        shared[-1].release()
+
+    def work(number):
+        choose = random.Random(f"{seed}/{number}").choice
+        with contextlib.suppress(KeyError), choose([*shared, None]) or client.lock(key) as lock:
+            inside.append(number)
+            fences.append(lock.fence)
+            assert client.exist([key]) == [True]
+            assert lock.held() and lock.fence == fences[-1] and inside == [number]
+            inside.pop()
+            choose([lock.held, lock.release, {}.popitem])()  # the block ends plainly, early, or with an error
+
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(work, range(40)))
+    assert len(fences) == 40 and fences == sorted(set(fences))
+    assert client.exist([key]) == [False]
+
+
+def enter(lock):
+    with lock:
+        return lock.held()
+
+
+def test_a_block_that_cannot_have_the_lock_does_not_run(client, name, frequent_renewals):
+    lost = threading.Event()
+    lock = client.lock(key := name(), ttl_second=1000, timeout=0.05, on_lost=lost.set)
+    client.delete([key])
+    assert lost.wait(60)
+    with pytest.raises(LockLostError), lock:
+        pytest.fail("the lock is lost")
+    with client.lock(key), pytest.raises(LockTimeoutError, match="another holder"):
+        enter(lock)
+    with lock, ThreadPoolExecutor(1) as pool:
+        with pytest.raises(RuntimeError, match="not reentrant"):
+            enter(lock)
+        with pytest.raises(LockTimeoutError, match="another holder"):
+            pool.submit(enter, lock).result()
+        assert lock.held()
+    assert enter(lock)
+
+
+def test_the_child_of_a_fork_waits_for_its_parents_block(client, name):
+    with client.lock(key := name()) as lock:
+        fence = lock.fence
+        if not (child := os.fork()):
+            try:
+                os._exit(0 if enter(lock) and lock.fence > fence else 1)
+            finally:
+                os._exit(2)
+        assert client.exist([key]) == [True]
+    assert os.waitpid(child, 0)[1] == 0
 
 
 @pytest.mark.parametrize("timeout", [0, 0.05])

@@ -372,14 +372,7 @@ class KVClient:
             with client.lock("report") as lock:
                 store.write(report, fence=lock.fence)
         """
-        claim = self._claim(key, ttl_second, timeout, on_lost)
-        try:
-            while (pause := claim.attempt()) is not None:
-                time.sleep(pause)
-            return Lock(claim)
-        except BaseException:
-            claim.abandon()
-            raise
+        return Lock(self._claim(key, ttl_second, timeout, on_lost).take(since=time.monotonic()))
 
     def _claim(self, key: str, ttl_second: int, timeout: float, on_lost: Callable[[], object] | None) -> Any:
         Validator.check_args_types([["key", key, str]])

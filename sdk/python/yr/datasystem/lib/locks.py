@@ -39,7 +39,7 @@ class Claim:
     ) -> None:
         self.fence = 0
         self.on_lost = on_lost
-        self._connection, self._key, self._ttl, self._timeout = connection, key, ttl_second, timeout
+        self._connection, self.key, self._ttl, self.timeout = connection, key, ttl_second, timeout
         self._watcher = _watcher  # the child of a fork has another, and holds none of its parent's locks
         self._name = os.urandom(16).hex().encode()
         self._pauses: Iterator[float] | None = None  # of the wait, from the first attempt on
@@ -49,9 +49,24 @@ class Claim:
         self._loss = _LATE  # the reason, once _valid_until has passed
         self._ended = False  # released or abandoned
 
+    def successor(self) -> Claim:
+        """Return a claim with the same options, for the next use of the lock."""
+        return Claim(self._connection, self.key, self._ttl, self.timeout, self.on_lost)
+
+    def take(self, since: float) -> Claim:
+        """Wait for the lock, and return this claim. The timeout counts from a time on the monotonic clock."""
+        self._pauses = pauses(since + self.timeout)
+        try:
+            while (pause := self.attempt()) is not None:
+                time.sleep(pause)
+        except BaseException:
+            self.abandon()
+            raise
+        return self
+
     def attempt(self) -> float | None:
         """Try to take the lock. Return ``None`` if it is taken, or else the seconds until the next attempt."""
-        self._pauses = self._pauses or pauses(time.monotonic() + self._timeout)
+        self._pauses = self._pauses or pauses(time.monotonic() + self.timeout)
         failure = None
         try:
             with contextlib.suppress(NoResponse):
@@ -65,9 +80,13 @@ class Claim:
         if failure and (pause is None or not may_pass(failure)):
             raise error_of(failure.status)
         if pause is None:
-            text = f"the lock {self._key!r} still has another holder after {self._timeout:g} s"
-            raise LockTimeoutError(f"{text}; try again, or raise the timeout")
+            raise self.timed_out()
         return pause
+
+    def timed_out(self) -> LockTimeoutError:
+        """Return the error for a wait that has ended without the lock."""
+        text = f"the lock {self.key!r} still has another holder after {self.timeout:g} s"
+        return LockTimeoutError(f"{text}; try again, or raise the timeout")
 
     def held(self) -> bool:
         """Return whether the lock is taken, and neither lost nor released."""
@@ -88,7 +107,7 @@ class Claim:
             if not self._delete():
                 raise self._lost(_REPLACED)
         except Failed as e:
-            raise RuntimeError(f"{e.status}; the lock {self._key!r} expires within {self._ttl} s") from None
+            raise RuntimeError(f"{e.status}; the lock {self.key!r} expires within {self._ttl} s") from None
 
     def abandon(self) -> None:
         """Release in the background whatever this claim has, or gets from an attempt that is under way."""
@@ -119,7 +138,7 @@ class Claim:
             self._may_own = may_have_owned
             return False
         if time.monotonic() >= sent + self._ttl * TRUST_FOR:
-            raise NoResponse(status.DEADLINE_EXCEEDED, f"the lock {self._key!r} came too late to use; raise ttl_second")
+            raise NoResponse(status.DEADLINE_EXCEEDED, f"the lock {self.key!r} came too late to use; raise ttl_second")
         with self._watcher.mutex:
             if self._ended:
                 _spawn(self._discard)
@@ -182,12 +201,12 @@ class Claim:
 
     def _swap(self, expected: bytes | None, value: bytes | None) -> dict[str, Any]:
         connection = self._connection
-        key = key_name(self._key)
+        key = key_name(self.key)
         fields = {"key": key, "mode": DURABLE, "ttl_seconds": self._ttl, "expected": expected, "value": value}
         return update(connection, connection.keys or connection.ready(), fields, connection.options.request_ms)
 
     def _lost(self, reason: str) -> LockLostError:
-        return LockLostError(f"the lock {self._key!r} was lost: {reason}; check the work that it protected")
+        return LockLostError(f"the lock {self.key!r} was lost: {reason}; check the work that it protected")
 
 
 class _Watcher:
