@@ -79,7 +79,7 @@ for key, mode in ("through", THROUGH), ("back", BACK):
 			c.MustStart(args...)
 			c.Run(withKeys(c) + `
 with fails(RuntimeError, "keeps its write mode"):
-    kv.set("through", "in memory only")
+    kv.set("through", "saved later", BACK)
 assert kv.get(["small", "lost"]) == [b"value", None]
 for key in "through", "back":
     holds(key, large(len(key)))

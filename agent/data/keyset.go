@@ -23,6 +23,7 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	if h.Mode.IsPromise() {
 		h.Consistency = yr.Causal
 	}
+	source := sourceOf(h.Mode)
 	var refusal error
 	h.Mode, refusal = d.storedMode(h.Mode)
 	writes := k.writes[:0]
@@ -54,35 +55,18 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		return err
 	}
 	request := &setRequest[W]{keyCaller: keyCaller[W]{s, corr}}
+	request.wantsSecondHolder = h.Flags&wire.SetSecondHolder != 0 || d.opt.SecondHolder && flags&wire.KeyHidden == 0
 	set := &request.first
 	*set = keys.Set{
 		Tenant: tenant, Session: s.id, Mode: h.Mode, Existence: h.Existence, Consistency: h.Consistency,
 		Disk: h.Flags&wire.SetDisk != 0, Seal: h.Flags&wire.SetSeals != 0, TTL: time.Duration(h.TTL) * time.Second,
 		Deadline: d.now.Add(time.Duration(h.Timeout) * time.Millisecond), Caller: &request.keyCaller, Writes: writes,
+		ModeSource: source, MayStayAlone: h.Flags&wire.SetSecondHolder == 0,
 	}
-	writesThrough := h.Mode == yr.WriteThrough && d.opt.Second != nil
-	wantsSecondHolder := h.Flags&wire.SetSecondHolder != 0 || d.opt.SecondHolder && flags&wire.KeyHidden == 0
-	set.MayStayAlone = h.Mode == yr.Replicated && h.Flags&wire.SetSecondHolder == 0
-	switch {
-	case refusal != nil:
+	if refusal != nil {
 		s.refuseWrites(corr, writes, refusal)
-	case large && writesThrough && slices.ContainsFunc(writes, needsStaging):
-		s.stageSet(corr, set)
-	case large && !writesThrough && wantsSecondHolder, h.Mode == yr.Replicated && (large || k.NeedsGroups(set)):
-		request.set = cloneSet(set)
-		k.SetWithSecondHolder(request.set, func(failed []keys.Outcome, err error) {
-			if err != nil && large { // no small value is retried, because the error says that nothing was changed
-				s.keyDone(corr, failed, err)
-			} else {
-				request.respond(failed, err)
-			}
-		})
-	default:
-		request.set, request.held = set, d.holdUnsaved(set)
-		k.Set(set, request.respond)
-		if !request.done { // a retry needs the request after its frame is gone
-			request.set = cloneSet(set)
-		}
+	} else {
+		request.start(large)
 	}
 	if large {
 		d.makeRoomEarly()
@@ -102,19 +86,74 @@ type setRequest[W any] struct {
 	set   *keys.Set // first, or a copy that outlives the frame
 	held  []func()
 	done  bool
+
+	wantsSecondHolder bool
+	then              func([]keys.Outcome, error) // takes the result of a repetition; nil: the session gets it
 }
 
-func (r *setRequest[W]) respond(failed []keys.Outcome, err error) {
-	r.done = true
-	r.session.d.releaseAll(r.held)
-	if len(failed) == 0 || !r.session.retryWhenFull(r.corr, r.set, failed) {
-		r.session.keyDone(r.corr, failed, err)
+// start does what the mode of r.first needs, and binds the keys. large says whether any value is an object.
+//
+// hot: every write of keys.
+func (r *setRequest[W]) start(large bool) {
+	d, set := r.session.d, &r.first
+	k := &d.keyState
+	writesThrough := set.Mode == yr.WriteThrough && d.opt.Second != nil
+	switch {
+	case large && writesThrough && slices.ContainsFunc(set.Writes, needsStaging):
+		r.set = cloneSet(set)
+		r.session.stageSet(r.set, r.finishUnlessOtherMode)
+	case large && !writesThrough && r.wantsSecondHolder, set.Mode == yr.Replicated && (large || k.NeedsGroups(set)):
+		r.set = cloneSet(set)
+		k.SetWithSecondHolder(r.set, func(failed []keys.Outcome, err error) {
+			if err != nil && large { // no small value is retried, because the error says that nothing was changed
+				r.finishUnlessOtherMode(failed, err)
+			} else {
+				r.respond(failed, err)
+			}
+		})
+	default:
+		r.set, r.held = set, d.holdUnsaved(set)
+		k.Set(set, r.respond)
+		if !r.done { // a retry needs the request after its frame is gone
+			r.set = cloneSet(set)
+		}
 	}
 }
 
-// retryWhenFull retries the writes that failed for lack of memory, and responds later. It returns false if there is nothing to retry.
-func (s *Session[W]) retryWhenFull(corr uint64, set *keys.Set, failed []keys.Outcome) bool {
-	return s.d.keyState.RetryWrites(set, failed, func() bool { return s.closed }, func(failed []keys.Outcome, err error) { s.keyDone(corr, failed, err) })
+// respond takes the outcomes of an attempt. Writes that have failed for lack of memory are retried.
+func (r *setRequest[W]) respond(failed []keys.Outcome, err error) {
+	r.done = true
+	r.session.d.releaseAll(r.held)
+	mayBeRepeated := func(o keys.Outcome) bool { return o.Code == yr.StoreFull || o.NeedsOtherMode() }
+	if !slices.ContainsFunc(failed, mayBeRepeated) {
+		r.finish(failed, err)
+		return
+	}
+	r.set = cloneSet(r.set)
+	isGone := func() bool { return r.session.closed }
+	if r.needsOtherMode(failed) || !r.session.d.keyState.RetryWrites(r.set, failed, isGone, r.finishUnlessOtherMode) {
+		r.finishUnlessOtherMode(failed, err)
+	}
+}
+
+func (r *setRequest[W]) needsOtherMode(failed []keys.Outcome) bool {
+	return r.set.ModeSource != keys.NamedMode && slices.ContainsFunc(failed, keys.Outcome.NeedsOtherMode)
+}
+
+func (r *setRequest[W]) finishUnlessOtherMode(failed []keys.Outcome, err error) {
+	if r.needsOtherMode(failed) {
+		r.repeatInKeysModes(failed, err)
+	} else {
+		r.finish(failed, err)
+	}
+}
+
+func (r *setRequest[W]) finish(failed []keys.Outcome, err error) {
+	if r.then != nil {
+		r.then(failed, err)
+	} else {
+		r.session.keyDone(r.corr, failed, err)
+	}
 }
 
 // keyBinding fills an empty b with what a written key will be bound to.

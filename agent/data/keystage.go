@@ -20,9 +20,9 @@ import (
 // needsStaging reports whether a write-through write must be staged.
 func needsStaging(w keys.Write) bool { return w.Size > secondlevel.RecordsMost && len(w.Nested) == 0 }
 
-// stageSet stages the large values of a request, and then binds all its keys, or none.
-func (s *Session[W]) stageSet(corr uint64, request *keys.Set) {
-	d, set := s.d, cloneSet(request)
+// stageSet stages the large values of a request, and then binds all its keys, or none. set must outlive its frame.
+func (s *Session[W]) stageSet(set *keys.Set, then func([]keys.Outcome, error)) {
+	d := s.d
 	timeout := set.Deadline.Sub(d.now)
 	if timeout <= 0 {
 		timeout = defaultKeyTimeout
@@ -37,7 +37,7 @@ func (s *Session[W]) stageSet(corr uint64, request *keys.Set) {
 				err = yr.E("set", yr.Interrupted, "the session has ended")
 			}
 			d.markStaging(set, false)
-			s.bindStaged(corr, set, staged, err)
+			s.bindStaged(set, staged, err, then)
 		})
 	})
 }
@@ -97,7 +97,7 @@ func (b secondLevel[W]) stage(ctx context.Context, set *keys.Set) ([]secondlevel
 }
 
 // bindStaged completes a request after staging.
-func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel.Staged, err error) {
+func (s *Session[W]) bindStaged(set *keys.Set, staged []secondlevel.Staged, err error, then func([]keys.Outcome, error)) {
 	k := &s.d.keyState
 	for i, one := range staged {
 		if one != nil {
@@ -112,7 +112,7 @@ func (s *Session[W]) bindStaged(corr uint64, set *keys.Set, staged []secondlevel
 				s.d.background(func(context.Context) { unused.Discard() })
 			}
 		}
-		s.keyDone(corr, failed, err)
+		then(failed, err)
 	}
 	if err == nil {
 		k.Set(set, done)

@@ -22,6 +22,10 @@ type updateRequest[W any] struct {
 	keyCaller[W]
 	update keys.Update
 	answer func(*wirepb.KeyAnswer, error)
+
+	forNewKey    yr.WriteMode // the request's mode
+	cannotCreate error        // why the cluster cannot keep a key of that mode
+	began        time.Time    // when update.Attempt.Age was right
 }
 
 func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, answer func(*wirepb.KeyAnswer, error)) {
@@ -31,15 +35,23 @@ func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, ans
 			"the connection to the node broke before the response; it may have been applied or not"))
 		return
 	}
-	mode, err := s.d.storedMode(yr.WriteMode(min(m.GetMode(), math.MaxUint8)))
-	if err != nil {
+	requested := yr.WriteMode(min(m.GetMode(), math.MaxUint8))
+	source := sourceOf(requested)
+	if m.GetModeIsDefault() {
+		source = keys.DefaultMode
+	}
+	mode, err := s.d.storedMode(requested)
+	r := &updateRequest[W]{keyCaller: keyCaller[W]{s, corr}, answer: answer, forNewKey: mode, began: s.d.now}
+	switch {
+	case err != nil && source == keys.NamedMode:
 		answer(&wirepb.KeyAnswer{}, err)
 		return
+	case err != nil: // an existing key does not need the default
+		r.cannotCreate, mode, source = err, yr.MemoryOnly, keys.FoundMode
 	}
-	r := &updateRequest[W]{keyCaller: keyCaller[W]{s, corr}, answer: answer}
 	r.update = keys.Update{
 		Tenant: s.namespace(flags), Session: s.id, Key: m.GetKey(), Caller: &r.keyCaller,
-		Mode: mode, TTL: time.Duration(m.GetTtlSeconds()) * time.Second,
+		Mode: mode, ModeSource: source, TTL: time.Duration(m.GetTtlSeconds()) * time.Second,
 		Deadline:  s.d.now.Add(keyTimeout(ask.GetTimeoutMs())),
 		Increment: m.GetIncrement(), Amount: m.GetAmount(), Expected: m.GetExpected(), Value: m.GetValue(),
 	}
@@ -73,6 +85,8 @@ func (r *updateRequest[W]) attempt() {
 		switch {
 		case result.NeedsRead:
 			d.keyState.Read(&values.Read[W]{Tenant: u.Tenant, Session: u.Session, Keys: [][]byte{u.Key}, Reader: r})
+		case u.ModeSource != keys.NamedMode && result.Refusal.NeedsOtherMode():
+			r.attemptWith(nextChoice(result.Refusal, r.forNewKey))
 		case yr.CodeOf(err) == yr.FrameMalformed && u.Attempt.Caller != 0: // an older home has just joined
 			r.attemptWithoutReceipt()
 		case yr.CodeOf(err) == yr.StoreFull: // the home's table is freeing memory
@@ -81,6 +95,20 @@ func (r *updateRequest[W]) attempt() {
 			r.respond(result, err)
 		}
 	})
+}
+
+// attemptWith repeats an update that has changed nothing, with another mode.
+func (r *updateRequest[W]) attemptWith(choice modeChoice) {
+	if choice.source == keys.DefaultMode && r.cannotCreate != nil {
+		r.respond(keys.Updated{}, r.cannotCreate)
+		return
+	}
+	u, now := &r.update, r.session.d.now
+	if u.Attempt.Age > 0 {
+		u.Attempt.Age += now.Sub(r.began)
+	}
+	u.Mode, u.ModeSource, r.began = choice.mode, choice.source, now
+	r.attempt()
 }
 
 // retry repeats the update soon, or fails it with err if its time is over by then.

@@ -13,6 +13,7 @@ import (
 // terms are what is true of all writes of a request.
 type terms struct {
 	mode, consistency, flags uint8
+	source                   ModeSource
 	absent                   bool   // NX
 	ttl                      int64  // ms, 0: none
 	first                    uint64 // version with which the request began
@@ -26,6 +27,8 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 	old := &n.records.loaded
 	exists := n.records.table.Load(slot, key, old) && !n.lapsed(slot, key, old)
 	switch code := n.unavailable(old); {
+	case t.source == FoundMode && (!exists || code == yr.ObjectNotFound):
+		return yr.ParamInvalid
 	case code == yr.ObjectNotFound:
 		n.remove(slot, key, old)
 		*old, exists = Record{}, false

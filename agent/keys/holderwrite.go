@@ -80,7 +80,7 @@ func (n *Node) continueAttempt(a *writeAttempt) {
 			continue
 		}
 		nodes := n.candidates(write.Object)
-		if len(nodes) == 0 && a.set.MayStayAlone {
+		if len(nodes) == 0 && a.set.MayStayAlone && a.set.Mode == yr.Replicated {
 			continue
 		}
 		if len(nodes) == 0 {

@@ -176,7 +176,7 @@ func (n *Node) run(a *asked) {
 	}
 	t := terms{
 		mode: a.Mode, consistency: a.Consistency, flags: a.Flags & (sealed | onDisk), absent: a.Existence == uint8(yr.NewKey),
-		ttl: a.TTL, first: n.records.nextVersion(),
+		source: modeSourceOf(a.Flags), ttl: a.TTL, first: n.records.nextVersion(),
 	}
 	items, count := n.home.items[:0], 0
 	for rest := a.items; len(rest) > 0; {
@@ -252,6 +252,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 			return codeOutdated
 		}
 		code := n.bind(slot, i.Key, t, &Binding{Value: i.Value, Object: i.Object, Size: i.Size}, i.Nested)
+		said.Number = n.otherMode(slot, i.Key, t, code)
 		if code == yr.OK && (!i.Object.IsZero() || n.durable(t.mode)) {
 			said.Number = n.records.version
 			if r, _ := n.records.table.Get(slot, i.Key); len(i.Nested) != len(r.Extra) {

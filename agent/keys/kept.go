@@ -38,9 +38,19 @@ func (n *Node) ObjectsBeingBound() map[yr.ID]bool {
 			}
 		}
 	}
+	for _, returned := range n.asking.returned {
+		for _, object := range returned {
+			objects[object] = true
+		}
+	}
 	for w := range n.holders.writes {
 		for _, i := range w.unbound {
 			objects[w.set.Writes[i].Object] = true
+		}
+		for _, o := range w.outcomes {
+			if w.set.ModeSource.returnsObject(o) {
+				objects[w.set.Writes[o.Index].Object] = true
+			}
 		}
 	}
 	return objects

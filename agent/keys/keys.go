@@ -38,11 +38,12 @@ type Write struct {
 
 // Set binds keys, each on its own: some may fail. Every Object in it belongs to
 // the state machine from now on: those that are not bound in the end are dropped
-// (Host.Drop).
+// (Host.Drop), unless ModeSource says otherwise.
 type Set struct {
 	Tenant      yr.Tenant
 	Session     yr.ID
 	Mode        yr.WriteMode
+	ModeSource  ModeSource
 	Existence   yr.Existence
 	Consistency yr.Consistency
 	Disk        bool // the bytes belong on disk rather than in memory
@@ -52,7 +53,7 @@ type Set struct {
 	Caller      Caller    // may be nil
 	Writes      []Write
 
-	MayStayAlone bool // SetWithSecondHolder: while there is no other node, a value is bound with one copy
+	MayStayAlone bool // SetWithSecondHolder: while there is no other node, a replicated value is bound with one copy
 
 	generation uint64 // of the second copies (holders.go); 0: there are none
 }
@@ -206,6 +207,7 @@ func New(opt Options) *Node {
 	n.asking = asking{
 		env: &n.env, records: &n.records, hot: &n.hot, admit: n.admit, settle: n.settle,
 		open: map[uint64]bool{}, parts: map[uint64]*part{}, sessions: map[yr.ID]*session{}, saves: map[string]int{},
+		returned: map[*question][]yr.ID{},
 	}
 	n.mayGrow, n.asking.writeBacks = opt.MayGrow, opt.Shares.Meter(quota.WriteBacks, share.Fixed(maxSaving))
 	n.values, n.searches.requests = opt.Values, map[uint64]*searchRequest{}
@@ -330,8 +332,7 @@ func Explain(op string, key []byte, code yr.Code) error {
 		text = "no such key: it was never set, was deleted, or has expired"
 	case yr.ParamInvalid:
 		text = "it exists, and keeps its write mode, consistency and cache type until it is deleted: " +
-			"give the same write mode as its first write (in edition 0.5, counters and conditional writes are DURABLE " +
-			"by default, and a set is not); or it stands twice in one request"
+			"give the same as its first write; or it stands twice in one request"
 		if err := yr.CheckKey(key); err != nil {
 			return yr.Wrap(op, code, err)
 		}

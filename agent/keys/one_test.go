@@ -139,6 +139,32 @@ func TestAWriteToAKeyThatExists(t *testing.T) {
 	}
 }
 
+func TestARefusalForTheModeSaysHowToRepeatTheWrite(t *testing.T) {
+	n := one(t)
+	object := yr.ID([]byte("the-writers-object-1"))
+	refusal := func(s keys.Set) (o keys.Outcome, text string) {
+		s.Writes = []keys.Write{{Key: []byte("k"), Binding: keys.Binding{Object: object, Size: 5000}}}
+		n.Set(&s, func(failed []keys.Outcome, err error) { o, text = failed[0], err.Error() })
+		return o, text
+	}
+	o, _ := refusal(keys.Set{Mode: yr.MemoryEvict, ModeSource: keys.FoundMode})
+	_, exists := o.KeyMode()
+	want(t, "a key that has gone since its mode was found", fmt.Sprint(o.NeedsOtherMode(), exists), "true false")
+	want(t, "its value", n.get("k"), none)
+
+	n.set("k", "old", keys.Set{Mode: yr.MemoryEvict})
+	o, _ = refusal(keys.Set{ModeSource: keys.DefaultMode})
+	mode, _ := o.KeyMode()
+	want(t, "the mode", mode, yr.MemoryEvict)
+	want(t, "dropped objects", len(n.dropped), 0)
+
+	o, _ = refusal(keys.Set{ModeSource: keys.DefaultMode, Disk: true})
+	want(t, "another mode helps with another cache type", o.NeedsOtherMode(), false)
+	_, text := refusal(keys.Set{Mode: yr.WriteBack})
+	want(t, "the error names the mode", strings.Contains(text, "NONE_L2_CACHE_EVICT (CACHE)"), true)
+	want(t, "dropped objects", len(n.dropped), 2)
+}
+
 func TestKeysAreWhatTheSpecificationAllows(t *testing.T) {
 	for key, code := range map[string]yr.Code{
 		"a": yr.OK, "aZ09.-_!@#%^*()+=:;": yr.OK, strings.Repeat("k", 1024): yr.OK,

@@ -101,8 +101,12 @@ type asking struct {
 	settled uint64
 	parts   map[uint64]*part
 	parked  []*part
-	saving  int            // values that wait to be saved
-	saves   map[string]int // by key: the saves that the second level is working on
+
+	// returned has the objects of refused writes that go back to their callers with the response (see ModeSource).
+	returned map[*question][]yr.ID
+
+	saving int            // values that wait to be saved
+	saves  map[string]int // by key: the saves that the second level is working on
 
 	writeBacks *share.Meter // saving, by tenant
 
@@ -413,6 +417,9 @@ func (as *asking) hear(p *part, i, said *wire.KeyItem, told bool) {
 	}
 	switch {
 	case i.Object.IsZero():
+	case p.What == askSet && q.done != nil && modeSourceOf(q.Flags).returnsObject(Outcome{Code: code, Number: said.Number}):
+		as.records.release(secondOf(i.Object, i.Value), i.Key)
+		as.returned[q] = append(as.returned[q], i.Object)
 	case code != yr.OK:
 		as.dropRefused(p, i, code)
 	case p.What == askSet:

@@ -25,7 +25,10 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 		done(nil, tooMany("set", len(s.Writes), yr.MaxKeys))
 		return
 	}
-	t := terms{mode: uint8(s.Mode), consistency: uint8(s.Consistency), absent: s.Existence == yr.NewKey, ttl: s.TTL.Milliseconds()}
+	t := terms{
+		mode: uint8(s.Mode), source: s.ModeSource, consistency: uint8(s.Consistency),
+		absent: s.Existence == yr.NewKey, ttl: s.TTL.Milliseconds(),
+	}
 	if s.TTL > 0 && t.ttl == 0 {
 		t.ttl = 1
 	}
@@ -38,6 +41,7 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 	if !n.canSet(s) {
 		asked := len(s.Writes)
 		q := n.asking.ask(askSet, s.Session, asked, s.Deadline, func(q *question) {
+			delete(n.asking.returned, q)
 			err := nothing("set", asked, q.outcomes, q.name)
 			if q.noSpace != nil && yr.CodeOf(err) == yr.DiskFull {
 				err = &yr.Error{Op: "set", Code: yr.DiskFull, Msg: "the second level is full", Err: q.noSpace}
@@ -48,7 +52,7 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 			done(q.outcomes, err)
 		})
 		q.Mode, q.Consistency, q.Existence = t.mode, t.consistency, uint8(s.Existence)
-		q.Flags, q.TTL, q.caller = t.flags, t.ttl, s.Caller
+		q.Flags, q.TTL, q.caller = t.flags|uint8(s.ModeSource), t.ttl, s.Caller
 		n.asking.askWrites(q, s)
 		n.settle()
 		return
@@ -58,25 +62,28 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 	t.first = n.records.nextVersion()
 	for i := range s.Writes {
 		w := &s.Writes[i]
-		code := yr.ParamInvalid
+		o := Outcome{Index: i, Code: yr.ParamInvalid}
 		if yr.CheckKey(w.Key) == nil {
 			key, slot := n.key(s.Tenant, w.Key)
-			code = n.bind(slot, key, &t, &w.Binding, nil)
+			o.Code = n.bind(slot, key, &t, &w.Binding, nil)
+			if o.Code == yr.OK {
+				continue
+			}
+			o.Number = n.otherMode(slot, key, &t, o.Code)
 		}
-		if code != yr.OK {
+		if !s.ModeSource.returnsObject(o) {
 			n.drop(w.Object)
 		}
-		if code != yr.OK {
-			failed = append(failed, Outcome{Index: i, Code: code})
-		}
+		failed = append(failed, o)
 	}
 	err := nothing("set", len(s.Writes), failed, s.Writes[0].Key)
 	if n.replicas.promise.none() {
 		done(failed, err)
 		n.asking.outcomes = failed
 	} else {
-		asked := len(s.Writes)
+		asked, q := len(s.Writes), n.asking.noteReturned(s, failed)
 		n.whenKnownInTime(s.Deadline, func(ok bool) {
+			delete(n.asking.returned, q)
 			if !ok {
 				failed, err = unknown(asked, failed), yr.E("set", yr.Communication,
 					"this node was replaced as the home of the keys, or cannot reach their replica; they may be set or not")
@@ -308,7 +315,7 @@ func nothing(op string, asked int, outcomes []Outcome, first []byte) error {
 			return nil
 		}
 	}
-	return Explain(op, first, outcomes[0].Code)
+	return explainOutcome(op, first, outcomes[0])
 }
 
 // unknown makes failures of all writes whose outcome nobody can tell any more.

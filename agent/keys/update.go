@@ -16,13 +16,14 @@ import (
 
 // Update is an increment or a compare-and-set of one key.
 type Update struct {
-	Tenant   yr.Tenant
-	Session  yr.ID
-	Key      []byte
-	Mode     yr.WriteMode
-	TTL      time.Duration // of a new value. An increment keeps the expiry of an existing key
-	Deadline time.Time     // zero: Patience from now
-	Caller   Caller        // may be nil
+	Tenant     yr.Tenant
+	Session    yr.ID
+	Key        []byte
+	Mode       yr.WriteMode
+	ModeSource ModeSource
+	TTL        time.Duration // of a new value. An increment keeps the expiry of an existing key
+	Deadline   time.Time     // zero: Patience from now
+	Caller     Caller        // may be nil
 
 	Increment bool // add Amount to a decimal number. Otherwise replace Expected with Value
 	Amount    int64
@@ -38,9 +39,10 @@ type Update struct {
 // Updated is the result of an Update.
 type Updated struct {
 	Applied   bool
-	Sum       int64  // after an increment
-	Version   uint64 // of the new value; 0 after a deletion
-	NeedsRead bool   // nothing was changed: read the key, which brings its value to memory, and repeat the update
+	Sum       int64   // after an increment
+	Version   uint64  // of the new value; 0 after a deletion
+	NeedsRead bool    // nothing was changed: read the key, which brings its value to memory, and repeat the update
+	Refusal   Outcome // of an update that has failed
 }
 
 // Results of an update that no session sees.
@@ -67,7 +69,7 @@ func (n *Node) Update(u *Update, done func(Updated, error)) {
 		return
 	}
 	q := n.asking.ask(what, u.Session, 1, u.Deadline, func(q *question) { done(resultOfUpdate(op, q)) })
-	q.Mode, q.TTL, q.caller = uint8(u.Mode), u.TTL.Milliseconds(), u.Caller
+	q.Mode, q.Flags, q.TTL, q.caller = uint8(u.Mode), uint8(u.ModeSource), u.TTL.Milliseconds(), u.Caller
 	item := wire.KeyItem{Number: uint64(u.Amount), Value: u.Value} //nolint:gosec // two's complement
 	for _, operand := range [][]byte{u.Expected, u.Object[:], u.ObjectBytes} {
 		item.Nested = wire.AppendKey(item.Nested, operand)
@@ -112,7 +114,7 @@ func (n *Node) checkUpdate(op string, u *Update) error {
 // hearUpdate takes the home's response, and has a durable value saved.
 func (as *asking) hearUpdate(q *question, key []byte, said *wire.KeyItem) {
 	if said.Code != 0 {
-		q.outcomes = append(q.outcomes, Outcome{Code: yr.Code(said.Code)})
+		q.outcomes = append(q.outcomes, Outcome{Code: yr.Code(said.Code), Number: said.Number})
 		return
 	}
 	q.updated, q.version = said.Value, said.Number
@@ -149,7 +151,7 @@ func resultOfUpdate(op string, q *question) (Updated, error) {
 	case code == yr.OutOfRange:
 		return Updated{}, yr.E(subject, code, "the sum does not fit into a signed integer of 64 bits; reset the counter")
 	}
-	return Updated{}, Explain(op, q.name, code)
+	return Updated{Refusal: q.outcomes[0]}, explainOutcome(op, q.name, q.outcomes[0])
 }
 
 // update applies an update at the key's home. If it succeeds, said.Value is not nil.
@@ -171,7 +173,9 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 	} else if code != yr.OK {
 		return code
 	}
-	if !exists && n.isLostFor(a.Mode, slot, i.Key) {
+	source := modeSourceOf(a.Flags)
+	if mayBeReplicated := source != NamedMode || isReplicated(a.Mode); !exists && mayBeReplicated &&
+		n.absence(slot, i.Key) == yr.KeyLost {
 		return yr.KeyLost
 	}
 	var all receipts
@@ -201,7 +205,7 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 	}
 
 	value := i.Value
-	t := terms{mode: a.Mode, consistency: uint8(yr.Causal), ttl: a.TTL, first: n.records.nextVersion()}
+	t := terms{mode: a.Mode, source: source, consistency: uint8(yr.Causal), ttl: a.TTL, first: n.records.nextVersion()}
 	if exists {
 		t.consistency, t.flags = old.Consistency, old.Flags&onDisk
 	}
@@ -229,6 +233,7 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 		t.receipts = all.with(request)
 	}
 	if code := n.bind(slot, i.Key, &t, &Binding{Value: value}, nil); code != yr.OK {
+		said.Number = n.otherMode(slot, i.Key, &t, code)
 		return code
 	}
 	bound, _ := n.records.table.Get(slot, i.Key)

@@ -38,6 +38,27 @@ func HintsOf(mode yr.WriteMode, onDisk bool) (h Hints) {
 	return h
 }
 
+// SetHints replaces the hints of a value that no key is bound to yet. A value that is on disk already keeps its traits.
+func (o *Objects[W]) SetHints(object yr.ID, hints Hints) {
+	name := o.names.Get(object)
+	if name == nil {
+		return
+	}
+	old, ok := o.locationOf(name)
+	if !ok {
+		return
+	}
+	o.record.Extra, o.record.Flags = append(o.record.Extra[:0], old.Extra...), uint8(hints)
+	if o.recordLocation(object, name.Value.Place) != nil {
+		return // without memory for its record, the value is only not evicted as early
+	}
+	*o.bytesOf(Hints(old.Flags)) -= name.Size()
+	*o.bytesOf(hints) += name.Size()
+	if name.Value.Kind == store.Shared {
+		o.host.Placed(name, hints)
+	}
+}
+
 // Tier is where a read has found a value.
 type Tier uint8
 

@@ -4246,9 +4246,10 @@ type KeyUpdate struct {
 	Value       []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`              // empty: delete the key
 	Interrupted bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // a resumed session sends only this for an unanswered update, which then fails
 	// An increment with a caller may be repeated, on any node. It counts once, and each response has the same sum.
-	Caller        uint64 `protobuf:"varint,9,opt,name=caller,proto3" json:"caller,omitempty"`             // random, and not 0. It has one increment under way at a time
-	Sequence      uint64 `protobuf:"varint,10,opt,name=sequence,proto3" json:"sequence,omitempty"`        // grows with each new increment of the caller
-	AgeMs         uint64 `protobuf:"varint,11,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // since the first attempt began: 0 for that one, and at least 1 for a repetition
+	Caller        uint64 `protobuf:"varint,9,opt,name=caller,proto3" json:"caller,omitempty"`                                       // random, and not 0. It has one increment under way at a time
+	Sequence      uint64 `protobuf:"varint,10,opt,name=sequence,proto3" json:"sequence,omitempty"`                                  // grows with each new increment of the caller
+	AgeMs         uint64 `protobuf:"varint,11,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                           // since the first attempt began: 0 for that one, and at least 1 for a repetition
+	ModeIsDefault bool   `protobuf:"varint,12,opt,name=mode_is_default,json=modeIsDefault,proto3" json:"mode_is_default,omitempty"` // the program named no mode, so an existing key keeps its own. The mode 0 implies it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4358,6 +4359,13 @@ func (x *KeyUpdate) GetAgeMs() uint64 {
 		return x.AgeMs
 	}
 	return 0
+}
+
+func (x *KeyUpdate) GetModeIsDefault() bool {
+	if x != nil {
+		return x.ModeIsDefault
+	}
+	return false
 }
 
 // KeyLatch takes or gives back a reader's or the writer's latch of a key. Latches are
@@ -6982,7 +6990,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"timeToLive\x12!\n" +
 	"\vaccept_loss\x18\b \x01(\bH\x00R\n" +
 	"acceptLossB\x05\n" +
-	"\x03ask\"\xa7\x02\n" +
+	"\x03ask\"\xcf\x02\n" +
 	"\tKeyUpdate\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x1f\n" +
@@ -6996,7 +7004,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06caller\x18\t \x01(\x04R\x06caller\x12\x1a\n" +
 	"\bsequence\x18\n" +
 	" \x01(\x04R\bsequence\x12\x15\n" +
-	"\x06age_ms\x18\v \x01(\x04R\x05ageMs\"b\n" +
+	"\x06age_ms\x18\v \x01(\x04R\x05ageMs\x12&\n" +
+	"\x0fmode_is_default\x18\f \x01(\bR\rmodeIsDefault\"b\n" +
 	"\bKeyLatch\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05write\x18\x02 \x01(\bR\x05write\x12\x18\n" +

@@ -56,7 +56,7 @@ namespace KeyLatch { enum { kKey = 1, kWrite = 2, kRelease = 3, kOwner = 4 }; }
 namespace KeyList { enum { kPrefix = 1, kLimit = 2, kCursor = 3 }; }
 namespace KeyStats { enum { kKeys = 1 }; }
 namespace KeyUpdate { enum { kKey = 1, kMode = 2, kTtlSeconds = 3, kIncrement = 4, kAmount = 5, kExpected = 6,
-    kValue = 7, kInterrupted = 8, kCaller = 9, kSequence = 10, kAgeMs = 11 }; }
+    kValue = 7, kInterrupted = 8, kCaller = 9, kSequence = 10, kAgeMs = 11, kModeIsDefault = 12 }; }
 namespace KeyAsk { enum { kTimeoutMs = 1, kLatch = 2, kList = 3, kStat = 4, kInvalidate = 5, kUpdate = 6,
     kTimeToLive = 7, kAcceptLoss = 8 }; }
 namespace KeyStat { enum { kKey = 1, kSize = 2, kVersion = 3, kMode = 4, kConsistency = 5, kSealed = 6,

@@ -288,7 +288,7 @@ void RequirePromises(const Session &session) {
 }
 
 int CheckedMode(const Session &session, const yr_key_options &options) {
-    const int mode = options.write_mode & ~YR_SECOND_HOLDER;
+    const int mode = options.write_mode & ~(YR_SECOND_HOLDER | YR_MODE_IS_DEFAULT);
     if (mode > YR_CACHE) throw Error(YR_INVALID, "a write mode is between 0 and 7");
     if (mode >= YR_REPLICATED) {
         RequirePromises(session);
@@ -339,6 +339,7 @@ std::string UpdateKey(yr_session *session, yr_bytes key, ProtoWriter &update, co
     CheckKey(key);
     update.Text(F::kKey, Of(key));
     if (options) update.Int(F::kMode, CheckedMode(From(session), *options)).Int(F::kTtlSeconds, options->ttl_s);
+    if (options && options->write_mode & YR_MODE_IS_DEFAULT) update.Int(F::kModeIsDefault, true);
     return QueryKey<UpdateRequest>(session, pb::KeyAsk::kUpdate, update.bytes(), timeout_ms);
 }
 

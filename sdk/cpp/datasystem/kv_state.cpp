@@ -66,7 +66,7 @@ Status UpdateOptions(const Link &link, const SetParam &param, yr_key_options &op
     options.write_mode = static_cast<uint8_t>(param.writeMode);
     if (param.writeMode != WriteMode::NONE_L2_CACHE) return Status::OK();
     if (yr_edition_has(link.session, kUpdatesRule)) {
-        options.write_mode = YR_DURABLE;
+        options.write_mode = YR_DURABLE | YR_MODE_IS_DEFAULT;
     } else {
         yr_edition_notice(link.session, kUpdatesRule, nullptr);
     }

@@ -28,7 +28,7 @@ type PendingIncrementError struct {
 // Increment adds to a counter atomically, and returns the sum. The value is a decimal int64, and a missing key counts
 // as 0. The options are [Mode] and [TTL], which applies only if this call creates the key.
 //
-// In edition 0.5 the default mode is [Durable], and an increment without a response is repeated as by
+// The mode is as for [Client.CompareAndSet]. From edition 0.5 on, an increment without a response is repeated as by
 // [PendingIncrementError.Retry].
 func (c *Client) Increment(ctx context.Context, key string, amount int64, options ...SetOption) (int64, error) {
 	u := &wirepb.KeyUpdate{Key: raw(key), Increment: true, Amount: amount}

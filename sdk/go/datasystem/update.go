@@ -22,7 +22,7 @@ var ErrOutcomeUnknown = errors.New("the outcome is unknown, so read the key befo
 
 // CompareAndSet writes value only if the key has the expected one, and reports whether it had. Each has 1 to 4096
 // bytes, or is nil for a key that does not exist, so a nil value deletes the key. The options are [Mode] and [TTL].
-// In edition 0.5 the default mode is [Durable].
+// Without a [Mode], an existing key keeps its own, and from edition 0.5 on a new key is [Durable].
 func (c *Client) CompareAndSet(ctx context.Context, key string, expected, value []byte, options ...SetOption) (bool, error) {
 	for _, v := range [][]byte{expected, value} {
 		if v != nil && (len(v) == 0 || len(v) > wire.MaxInlinePut) {
@@ -68,7 +68,7 @@ func (c *Client) prepare(ctx context.Context, u *wirepb.KeyUpdate, options []Set
 	switch rule := edition.DurableUpdates; {
 	case chosen.hasMode:
 	case c.session.Edition().Has(rule):
-		chosen.Mode = Durable
+		chosen.Mode, u.ModeIsDefault = Durable, true
 	case c.session.ReportOldRule(rule):
 		slog.WarnContext(ctx, "yr: "+rule.Notice())
 	}

@@ -60,12 +60,14 @@ TEST(State, UpdatesAreDurableUnlessAModeIsChosen) {
     EXPECT_DONE(client.Increment("state-default", 1, sum, expiring));
     EXPECT_DONE(client.Set("state-default", "0", {WriteMode::DURABLE}));
     EXPECT_DONE(client.Set("state-plain", "0"));
-    EXPECT_CODE(client.Increment("state-plain", 1, sum), K_INVALID);
+    EXPECT_DONE(client.Increment("state-plain", 1, sum));
+    EXPECT_CODE(client.Increment("state-plain", 1, sum, {WriteMode::DURABLE}), K_INVALID);
     EXPECT_DONE(client.Increment("state-plain", 1, sum, {WriteMode::MEMORY_ONLY}));
     for (WriteMode mode : {WriteMode::CACHE, WriteMode::REPLICATED, WriteMode::DURABLE}) {
         const std::string large(300'000, 'v'), key = client.Set("small", SetParam{WithSecondHolder(mode)});
+        EXPECT_DONE(client.Set(key, "other"));
         EXPECT_DONE(client.Set(key, large, {mode}));
-        EXPECT_CODE(client.Set(key, "other"), K_INVALID);
+        EXPECT_CODE(client.Set(key, "other", {WriteMode::WRITE_BACK_L2_CACHE}), K_INVALID);
         EXPECT_EQ(ValueOf(client, key), large);
     }
 }

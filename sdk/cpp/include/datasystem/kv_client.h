@@ -124,8 +124,9 @@ public:
     /// Adds to a counter atomically. Its value is a decimal int64_t, and a missing key counts as 0. ttlSecond applies
     /// only if this call creates the key.
     ///
-    /// In edition 0.5, this call and the conditional writes are DURABLE if writeMode is NONE_L2_CACHE, its default. An
-    /// increment without a response is then repeated until the request's timeout, and counts once.
+    /// If writeMode is NONE_L2_CACHE, its default, an existing key keeps its mode. From edition 0.5 on, this call and
+    /// the conditional writes then create DURABLE keys, and an increment without a response is repeated until the
+    /// request's timeout, and counts once.
     ///
     /// After K_RPC_UNAVAILABLE or K_RPC_DEADLINE_EXCEEDED any of them was applied once or not at all. After any other
     /// error nothing was changed.

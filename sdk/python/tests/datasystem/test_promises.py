@@ -33,9 +33,12 @@ def updates_after_a_power_failure(node: Node) -> list[bytes | None]:
     client = client_of(node.start())
     client.increment("counter", 41)
     client.set_if_absent("created", "a")
-    client.compare_and_set("swapped", None, "b")
+    client.compare_and_set("swapped", None, "pending")
+    client.set("swapped", "b")
     client.increment("in-memory", 1, WriteMode.NONE_L2_CACHE)
-    client.increment("durable", 2, WriteMode.DURABLE)
+    client.increment("in-memory")
+    client.increment("durable", 1, WriteMode.DURABLE)
+    client.increment("durable")
     node.power_off()
     return client_of(node.start()).get(["counter", "created", "swapped", "in-memory", "durable"])
 
@@ -74,6 +77,7 @@ def test_a_lost_key_never_looks_missing_until_the_loss_is_accepted(tmp_path):
                     (client.ttl, "cart:1"),
                     (client.list_keys, "cart:"),
                     (client.increment, "cart:1", 1, replicated),
+                    (client.increment, "cart:1"),
                     (client.set_if_absent, "cart:1", "v", replicated),
                     (yr.kv_read, batch),
                     (yr.kv_write, "cart:1", b"v", yr.ExistenceOpt.NX, yr.WriteMode.REPLICATED),
@@ -94,7 +98,9 @@ def test_both_interfaces_write_each_promise_at_any_size(cluster, client, name):
             client.set(key, large, mode)
             assert yr.kv_read(key) == large
             with pytest.raises(RuntimeError, match="keeps its write mode"):
-                client.set(key, "other")
+                client.set(key, "other", WriteMode.WRITE_BACK_L2_CACHE)
+            yr.kv_write(key, large[1:])
+            assert client.get([key]) == [large[1:]]
 
 
 @pytest.mark.parametrize("mode", PROMISES)

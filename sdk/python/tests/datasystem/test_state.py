@@ -37,8 +37,9 @@ def test_a_refused_increment_changes_nothing(client, name, value, amount, why):
 
 def test_an_update_cannot_change_the_write_mode(client, name):
     client.increment(key := name(), write_mode=WriteMode.NONE_L2_CACHE_EVICT)
-    with pytest.raises(RuntimeError, match="keeps its write mode"):
-        client.increment(key)
+    with pytest.raises(RuntimeError, match=r"created as NONE_L2_CACHE_EVICT \(CACHE\), and keeps its write mode"):
+        client.increment(key, write_mode=WriteMode.DURABLE)
+    assert client.increment(key) == 2
 
 
 def test_one_of_many_creates_a_key(client, name):

@@ -80,7 +80,7 @@ KEY_LIST: dict[int, Any] = {1: ("prefix", "y"), 2: ("limit", "u"), 3: ("cursor",
 KEY_STATS: dict[int, Any] = {1: ("keys", ["y"])}
 KEY_UPDATE: dict[int, Any] = {1: ("key", "y"), 2: ("mode", "u"), 3: ("ttl_seconds", "u"), 4: ("increment", "b"),
     5: ("amount", "i"), 6: ("expected", "y"), 7: ("value", "y"), 8: ("interrupted", "b"), 9: ("caller", "u"),
-    10: ("sequence", "u"), 11: ("age_ms", "u")}
+    10: ("sequence", "u"), 11: ("age_ms", "u"), 12: ("mode_is_default", "b")}
 KEY_ASK: dict[int, Any] = {1: ("timeout_ms", "u"), 2: ("latch", KEY_LATCH), 3: ("list", KEY_LIST),
     4: ("stat", KEY_STATS), 5: ("invalidate", "y"), 6: ("update", KEY_UPDATE), 7: ("time_to_live", "y"),
     8: ("accept_loss", "b")}

@@ -205,7 +205,7 @@ class KVClient:
         Args:
             key: 1 to 1024 letters, digits and ``.-_!@#%^*()+=:;``.
             val: str (as UTF-8), bytes, bytearray or memoryview; at least one byte.
-            write_mode: stays the same until the key is deleted.
+            write_mode: a key keeps it until it is deleted. With ``NONE_L2_CACHE``, an existing key keeps its own.
             ttl_second: seconds until the key ends; 0 is never.
             second_holder: store a value above 4 KiB on a second node too, or fail if no other node takes it.
 
@@ -302,7 +302,7 @@ class KVClient:
     def increment(self, key: str, amount: int = 1, write_mode: WriteMode | None = None, ttl_second: int = 0) -> int:
         """Add to a counter atomically, and return the sum. A missing key counts as 0.
 
-        In edition 0.5, an increment without a response is repeated until the client's timeout, and counts once.
+        From edition 0.5 on, an increment without a response is repeated until the client's timeout, and counts once.
 
         A counter remembers the last increment of 128 callers for 10 minutes, and a process has one caller for each
         concurrent increment. The outcome stays unknown beyond that, while any node is older than 0.5, and if the
@@ -311,8 +311,8 @@ class KVClient:
         Args:
             key: its value is a signed integer of 64 bits in decimal digits.
             amount: may be negative.
-            write_mode: must be that of an existing key. The default is ``DURABLE`` in edition 0.5, and
-                ``NONE_L2_CACHE`` before.
+            write_mode: as for :meth:`set`. Without one, an existing key keeps its own, and a new key is ``DURABLE``;
+                before edition 0.5 it is ``NONE_L2_CACHE``.
             ttl_second: applies only if this call creates the key.
 
         Raises:
@@ -322,7 +322,7 @@ class KVClient:
         """
         Validator.check_args_types([["key", key, str], ["amount", amount, int]])
         Validator.check_param_range("amount", amount, -(1 << 63), (1 << 63) - 1)
-        return ds.increment(self._client._connection, key, amount, _update_mode(write_mode, ttl_second), ttl_second)
+        return ds.increment(self._client._connection, key, amount, _update_options(write_mode, ttl_second))
 
     def compare_and_set(
         self, key: str, expected: Any, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0
@@ -342,8 +342,7 @@ class KVClient:
         """
         old, new = (None if value is None else _value(value) for value in (expected, val))
         Validator.check_args_types([["key", key, str]])
-        mode = _update_mode(write_mode, ttl_second)
-        return ds.compare_and_set(self._client._connection, key, old, new, mode, ttl_second)
+        return ds.compare_and_set(self._client._connection, key, old, new, _update_options(write_mode, ttl_second))
 
     def set_if_absent(self, key: str, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0) -> bool:
         """Create a key, and return whether this call did. It is :meth:`compare_and_set` with ``expected=None``."""
@@ -529,15 +528,16 @@ def _bytes_of(view: memoryview) -> Any:
     return view.cast("B") if view.c_contiguous and view.nbytes else view.tobytes()
 
 
-def _update_mode(write_mode: WriteMode | None, ttl_second: int) -> int:
-    """Check the options of an increment or a conditional write, and return the number of its mode."""
+def _update_options(write_mode: WriteMode | None, ttl_second: int) -> dict[str, Any]:
+    """Check the options of an increment or a conditional write, and return them as fields of a ``KeyUpdate``."""
+    is_default = write_mode is None
     if write_mode is None and _edition.has(_edition.Rule.DURABLE_UPDATES):
         write_mode = WriteMode.DURABLE
     elif write_mode is None:
         _edition.notice(_edition.Rule.DURABLE_UPDATES)
         write_mode = _NONE_L2_CACHE
     _check_options(write_mode, ttl_second)
-    return int(write_mode.value)
+    return {"mode": int(write_mode.value), "mode_is_default": is_default, "ttl_seconds": ttl_second}
 
 
 def _check_options(write_mode: Any, ttl_second: Any) -> None:

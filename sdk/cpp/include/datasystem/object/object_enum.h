@@ -13,7 +13,7 @@ enum class WriteMode : int {
     REPLICATED = 5,  ///< in the memory of two nodes; after a loss, calls fail with K_KEY_LOST
     DURABLE = 6,     ///< every change is on disk before anybody can see it
     CACHE = 7,       ///< may be missing at any time, and is never outdated
-    /// Chooses NONE_L2_CACHE for a counter or a conditional write, which take that default of SetParam as no choice.
+    /// Chooses NONE_L2_CACHE for a new key of a counter or a conditional write, which take that default as no choice.
     MEMORY_ONLY = 0x100,
 };
 

@@ -28,7 +28,11 @@ enum { YR_REPLICATED = 5, YR_DURABLE, YR_CACHE };
 /* A flag of write_mode, for one write: values above 4 KiB are stored on a second node too, or the write fails. */
 enum { YR_SECOND_HOLDER = 0x80 };
 
-/* A key keeps its write_mode, pram and disk until it is deleted: a write with other values is YR_INVALID. */
+/* A flag of write_mode, for an increment or a compare-and-set: the mode is only for a new key. */
+enum { YR_MODE_IS_DEFAULT = 0x40 };
+
+/* A key keeps its write_mode, pram and disk until it is deleted: a write with other values is YR_INVALID.
+ * YR_MEMORY_ONLY is the default, and a write with it takes the mode of an existing key. */
 typedef struct yr_key_options {
     uint32_t ttl_s; /* 0: it never expires */
     uint8_t write_mode;

@@ -25,7 +25,7 @@ _idle: list[tuple[int, int]] = []
 os.register_at_fork(after_in_child=_idle.clear)
 
 
-def increment(connection: Connection, key: str, amount: int, mode: int, ttl_second: int) -> int:
+def increment(connection: Connection, key: str, amount: int, options: dict[str, Any]) -> int:
     """hot: add to a counter, and return the sum."""
     try:
         caller, sequence = _idle.pop()
@@ -34,7 +34,7 @@ def increment(connection: Connection, key: str, amount: int, mode: int, ttl_seco
     sequence += 1
     began = time.monotonic(), time.time()
     try:
-        fields = {"key": key_name(key), "mode": mode, "ttl_seconds": ttl_second, "increment": True, "amount": amount}
+        fields = {"key": key_name(key), "increment": True, "amount": amount, **options}
         keys = connection.keys or connection.ready()
         if keys.has_promises():
             fields["caller"], fields["sequence"] = caller, sequence

@@ -55,11 +55,11 @@ def pauses(deadline: float) -> Iterator[float]:
 
 
 def compare_and_set(
-    connection: Connection, key: str, expected: bytes | None, value: bytes | None, mode: int, ttl_second: int
+    connection: Connection, key: str, expected: bytes | None, value: bytes | None, options: dict[str, Any]
 ) -> bool:
     """Send a conditional write at most once, and return whether it was applied."""
     with _public_errors(connection):
-        fields = {"key": key_name(key), "mode": mode, "ttl_seconds": ttl_second, "expected": expected, "value": value}
+        fields = {"key": key_name(key), "expected": expected, "value": value, **options}
         _check_value(expected)
         _check_value(value)
         try:

@@ -91,7 +91,9 @@ public class DataSystemTest extends ClusterTest {
       for (WriteMode mode : WriteMode.values()) {
         param.setWriteMode(mode);
         assertEquals(1, client.increment("promise:" + mode, 1, param));
-        if (mode == WriteMode.DURABLE || mode == WriteMode.WRITE_THROUGH_L2_CACHE) {
+        assertEquals(2, client.increment("promise:" + mode, 1, new SetParam()));
+        boolean isDurable = mode == WriteMode.DURABLE || mode == WriteMode.WRITE_THROUGH_L2_CACHE;
+        if (isDurable || mode == WriteMode.NONE_L2_CACHE) {
           client.increment("promise:n", 1, param);
         } else {
           assertStatus(2, () -> client.increment("promise:n", 1, param));
