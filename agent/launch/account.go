@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"yr/agent/launch/language"
 	"yr/agent/launch/protect"
@@ -56,6 +57,9 @@ type account struct {
 
 	mu      sync.Mutex // held while it is opened or gets another view; before Launcher.mu
 	checked time.Time  // when the view was last compared with the files
+
+	hidden  []string         // the view's hidden paths; guarded by mu
+	targets []protect.Target // where they led before that comparison; guarded by mu
 }
 
 // do runs f with the account's rights to files.
@@ -114,14 +118,17 @@ func (l *Launcher) account(tenant yr.Tenant, lent ...string) (*account, error) {
 	a := stored.(*account)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if time.Since(a.checked) < viewLife && len(lent) == 0 {
-		return a, nil
+	var err error
+	if time.Since(a.checked) >= viewLife || len(lent) > 0 || !slices.Equal(protect.Targets(a.hidden), a.targets) {
+		err = l.refresh(a, lent)
 	}
-	if err := l.refresh(a, lent); err != nil {
+	if err == nil {
+		err = a.view.Load().Cover() // also if nothing seems changed, because a new file can get the old one's inode
+	}
+	if err != nil {
 		return nil, yr.E("prepare tenant "+string(tenant), yr.DiskFailed,
 			"%v; correct that, or choose another values.tenants.protection", err)
 	}
-	a.checked = time.Now()
 	return a, nil
 }
 
@@ -145,6 +152,7 @@ func (l *Launcher) refresh(a *account, lent []string) (err error) {
 	o := &l.opt.Tenants
 	if !a.isOpen.Load() {
 		err = l.openAccount(a)
+		l.watchHidden()
 	} else {
 		err = l.makeFolders(a)
 	}
@@ -161,16 +169,61 @@ func (l *Launcher) refresh(a *account, lent []string) (err error) {
 	binary, _ := os.Executable()
 	beside := filepath.Dir(binary)
 	ofNode := protect.Resolve(filepath.Dir(socket), beside+"/cpp/sdk", beside+"/java", a.env["PYTHONUSERBASE"]+"/lib")
+	hidden := o.Hidden()
+	targets := protect.Targets(hidden)
 	view, err := protect.NewView(protect.Rules{
-		Method: o.Method(), User: a.user, Hidden: o.Hidden(), Logs: a.folders.logs,
+		Method: o.Method(), User: a.user, Hidden: hidden, Logs: a.folders.logs,
 		Readable: slices.Concat(protect.Software(a.env, binary, beside+"/python3"), ofNode, protect.Resolve(o.Readable...), lent),
 		Writable: slices.Concat(a.folders.writable(), []string{a.tmp}, o.Writable),
 	}, a.view.Load())
 	if err == nil {
+		if view != a.view.Load() {
+			l.rememberView(view)
+		}
 		a.view.Store(view)
 		a.isOpen.Store(true)
+		a.checked, a.hidden, a.targets = time.Now(), hidden, targets
 	}
 	return err
+}
+
+func (l *Launcher) rememberView(view *protect.View) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.views = slices.DeleteFunc(l.views, func(p weak.Pointer[protect.View]) bool { return p.Value() == nil })
+	l.views = append(l.views, weak.Make(view))
+}
+
+// liveViews returns the views in which a process may still start, the oldest first.
+func (l *Launcher) liveViews() (views []*protect.View) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.views {
+		if view := p.Value(); view != nil {
+			views = append(views, view)
+		}
+	}
+	return views
+}
+
+// watchHidden keeps the hidden paths covered for running workers, from the time when a tenant has had a user ID.
+func (l *Launcher) watchHidden() {
+	o := &l.opt.Tenants
+	users := filepath.Join(o.Dir, usersDir)
+	if _, err := os.Stat(users); err != nil || o.Hidden == nil {
+		return
+	}
+	cover := func(targets []protect.Target) {
+		if err := protect.CoverRunning(targets, l.liveViews(), users); err != nil {
+			l.opt.Log.Error().Err(err).Msg("running workers of tenants may read a hidden path; restart the node to end them")
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.watchesHidden && !l.closed && l.ctx != nil {
+		l.watchesHidden = true
+		l.running.Go(func() { protect.Watch(l.ctx, o.Hidden, cover) })
+	}
 }
 
 func (l *Launcher) openLanguages(a *account, languages []language.Language) {

@@ -25,7 +25,7 @@ import (
 var protections = []protect.Method{protect.Users, protect.Landlock}
 
 // protectedFixture also returns the node's private folder, which has the file "token".
-func protectedFixture(t testing.TB, method protect.Method) (f *fixture, dir string) {
+func protectedFixture(t testing.TB, method protect.Method, edit ...func(*Options)) (f *fixture, dir string) {
 	if _, err := protect.Choose(string(method)); err != nil {
 		t.Skip(err)
 	}
@@ -40,6 +40,9 @@ func protectedFixture(t testing.TB, method protect.Method) (f *fixture, dir stri
 			Languages: func(_, sdk string) []language.Language {
 				return []language.Language{python.New(python.Options{SDKDir: sdk, Interpreter: python3(t)}), program.New("program")}
 			},
+		}
+		for _, e := range edit {
+			e(o)
 		}
 	})
 	require.NoError(t, unix.Mkdir(dir+"/s", 0o755))

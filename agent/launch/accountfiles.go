@@ -217,8 +217,8 @@ func (l *Launcher) unpackFor(ctx context.Context, w *worker, uri, copyFor string
 
 // closeAccounts also removes the tenants' temporary folders, when no worker is left.
 func (l *Launcher) closeAccounts() {
-	for _, stored := range l.accounts.Range {
-		stored.(*account).view.Load().Close()
+	for _, view := range l.liveViews() {
+		view.Close()
 	}
 	entries, _ := os.ReadDir(l.opt.Tenants.Dir)
 	for _, e := range entries {

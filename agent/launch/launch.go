@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
@@ -25,6 +26,7 @@ import (
 	"yr/agent/launch/language"
 	"yr/agent/launch/layer"
 	"yr/agent/launch/memory"
+	"yr/agent/launch/protect"
 	"yr/pkg/config"
 	"yr/pkg/descriptors"
 	"yr/pkg/packages"
@@ -126,6 +128,10 @@ type Launcher struct {
 	unnamed   int               // children being made whose pid is not known here yet
 	spares    []*spare          // the oldest first
 
+	// These are guarded by mu too.
+	views         []weak.Pointer[protect.View] // of all accounts, also replaced ones
+	watchesHidden bool
+
 	comparer codecopy.Comparer
 	accounts sync.Map // *account by yr.Tenant
 	homes    homeCache
@@ -185,6 +191,7 @@ func (l *Launcher) Open(context.Context) error {
 	l.running.Go(l.sweep)
 	l.running.Go(l.patrol)
 	l.running.Go(l.tendLogs)
+	l.watchHidden() // for the workers of an earlier daemon
 	if l.opt.Memory != nil {
 		l.running.Go(l.watchMemory)
 	}

@@ -97,6 +97,26 @@ def test_a_worker_reads_no_credentials_and_no_other_tenants_files(node: Node, tm
     assert visit(node, "shop") == dict.fromkeys(of_shop, 2)
 
 
+def test_a_replaced_hidden_file_is_covered_for_a_worker_of_an_earlier_daemon(tmp_path: Path) -> None:
+    require("users")
+    shared = tmp_path / "shared"
+    shared.mkdir()
+    shared.chmod(0o755)
+    values = {"tenants.readable_dirs": [str(shared)], "tenants.hidden_paths": [str(shared / "key")]}
+    with Node(tmp_path / "node").start(values=values) as node:
+        (tmp_path / "pid.py").write_text("import os\ndef get(event, context): return os.getpid()")
+        node.yr("deploy", tmp_path / "pid.py:get", "--name", "demo/pid", "--tenant", "lab")
+        of_worker = Path(f"/proc/{int(node.http('/invocations/lab/demo/pid/', '{}'))}/root{shared}")
+        crashed = node.daemon()
+        node.crash()
+        until(lambda: node.daemon() != crashed)
+        for name in "key", "notes", "key":
+            (shared / "draft").write_text("new")
+            (shared / "draft").rename(shared / name)
+            until(lambda: (of_worker / "key").read_text() == "")
+        assert (of_worker / "notes").read_text() == "new"
+
+
 def test_a_service_whose_code_is_in_a_private_folder_is_told_so(node: Node, tmp_path: Path) -> None:
     (tmp_path / "visits.py").write_text(HANDLER)
     function = {"name": "0@demo@private", "kind": "faas", "runtime": "python3", "handler": "visits.visit"}

@@ -14,6 +14,10 @@ import (
 // maxLinks is the kernel's limit for the links in one path.
 const maxLinks = 40
 
+// changingFolders have entries that the system adds and replaces, such as resolv.conf. Running workers lose those if
+// Landlock's rules name single entries, so a hidden path that has never existed does not split these folders.
+var changingFolders = []string{"/etc", "/run", "/dev"}
+
 // A grant has no link in its path, but may be a link itself.
 type grant struct {
 	path   string
@@ -34,7 +38,18 @@ func Resolve(paths ...string) (steps []string) {
 	return steps
 }
 
-func resolve(path string) (links []string) {
+func resolve(path string) []string {
+	if steps, exists := locate(path); exists {
+		return steps
+	}
+	return nil
+}
+
+// locate also resolves a path that does not exist. Its last step then is where the file would be.
+func locate(path string) (links []string, exists bool) {
+	if !filepath.IsAbs(path) {
+		return nil, false
+	}
 	at, rest := "/", strings.Split(path, "/")
 	for len(rest) > 0 {
 		next := filepath.Join(at, rest[0])
@@ -42,7 +57,7 @@ func resolve(path string) (links []string) {
 		target, err := os.Readlink(next)
 		switch {
 		case os.IsNotExist(err) || len(links) > maxLinks:
-			return nil
+			return append(links, filepath.Join(next, filepath.Join(rest...))), false
 		case err != nil:
 			at = next
 			continue
@@ -51,17 +66,23 @@ func resolve(path string) (links []string) {
 		}
 		links, rest = append(links, next), append(strings.Split(target, "/"), rest...)
 	}
-	return append(links, at)
+	return append(links, at), true
 }
 
 func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 
-func (v *View) findGrants() {
-	for _, path := range v.rules.Hidden {
-		if steps := Resolve(path); len(steps) > 0 {
-			v.hidden = append(v.hidden, steps[len(steps)-1])
+func (v *View) findHidden(previous *View) {
+	for _, target := range Targets(v.rules.Hidden) {
+		path := target.path
+		v.hidden = append(v.hidden, path)
+		wasSeen := previous != nil && slices.Contains(previous.hidden, path) && !slices.Contains(previous.unseen, path)
+		if target.file == (fileID{}) && !wasSeen {
+			v.unseen = append(v.unseen, path)
 		}
 	}
+}
+
+func (v *View) findGrants() {
 	readable := v.rules.Readable
 	if v.rules.Method == Landlock {
 		readable = append(Resolve(systemPaths...), readable...)
@@ -109,7 +130,9 @@ func isClosed(path string) bool {
 // mustSplit reports whether only the public entries of a folder are granted. That holds for a folder that has hidden
 // paths or that all users share, for the home of the node's user, and where the tenant's user could not enter.
 func (v *View) mustSplit(dir string, mode fs.FileMode, rights uint64) bool {
-	hasHidden := slices.ContainsFunc(v.hidden, func(path string) bool { return isBelow(path, dir) })
+	hasHidden := slices.ContainsFunc(v.hidden, func(path string) bool {
+		return isBelow(path, dir) && !(slices.Contains(changingFolders, dir) && slices.Contains(v.unseen, path))
+	})
 	if v.rules.Method == Users { // hidden paths are covered by mounts
 		return rights == readFiles && isClosed(dir)
 	}

@@ -5,6 +5,7 @@ package protect
 // grants appear at their usual paths. No permission on the machine changes.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,8 +36,23 @@ func (v *View) makeNamespace() (err error) {
 	if passwd := v.rules.User.Passwd; passwd != "" {
 		_ = unix.Mount(passwd, passwdFile, "", unix.MS_BIND, "") // without it, the user has no name
 	}
+	if err := v.mountBelow(""); err != nil {
+		return err
+	}
+	if v.root, err = os.OpenFile("/", unix.O_PATH, 0); err != nil {
+		return err
+	}
+	v.handle, err = os.Open("/proc/thread-self/ns/mnt")
+	return err
+}
+
+// mountBelow hides top, and mounts the grants and the hidden paths below it. The empty path stands for all of them.
+func (v *View) mountBelow(top string) error {
 	sources := map[string]int{}
 	for _, g := range v.grants {
+		if !isBelow(g.path, top) {
+			continue
+		}
 		fd, err := openExact(g.path)
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errReplaced) {
 			continue
@@ -48,20 +64,25 @@ func (v *View) makeNamespace() (err error) {
 		sources[g.path] = fd
 	}
 	covered := covers{}
+	if err := covered.hide(top); err != nil {
+		return err
+	}
 	for _, g := range v.grants {
 		if fd, exists := sources[g.path]; exists {
-			if err := v.reveal(g, fd, covered); err != nil {
+			if err := v.reveal(g, fd, top, covered); err != nil {
 				return fmt.Errorf("mount %s: %w", g.path, err)
 			}
 		}
 	}
 	for _, path := range v.hidden {
+		if !isBelow(path, top) {
+			continue
+		}
 		if err := covered.hide(path); err != nil {
 			return fmt.Errorf("hide %s: %w", path, err)
 		}
 	}
-	v.handle, err = os.Open("/proc/thread-self/ns/mnt")
-	return err
+	return nil
 }
 
 // covers is the set of folders that exist only in the namespace.
@@ -71,21 +92,24 @@ type covers map[string]bool
 func (c covers) hide(path string) error {
 	info, err := os.Lstat(path)
 	switch {
-	case c[path] || errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return err
-	case !info.IsDir():
-		return unix.Mount(os.DevNull, path, "", unix.MS_BIND, "")
+	case c[path] || err != nil:
+	case info.Mode()&fs.ModeSymlink != 0: // the path has changed since it was resolved, so it will be resolved again
+	case info.IsDir():
+		err = unix.Mount("yr", path, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755")
+		c[path] = err == nil
+	default:
+		err = unix.Mount(os.DevNull, path, "", unix.MS_BIND, "")
 	}
-	c[path] = true
-	return unix.Mount("yr", path, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755")
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
+		return nil
+	}
+	return err
 }
 
-// reveal makes a grant reachable. source is its descriptor from before anything was covered.
-func (v *View) reveal(g grant, source int, covered covers) (err error) {
-	dir := "/"
-	for name := range strings.SplitSeq(filepath.Dir(g.path), "/") {
+// reveal makes a grant below top reachable. source is its descriptor from before anything was covered.
+func (v *View) reveal(g grant, source int, top string, covered covers) (err error) {
+	dir := cmp.Or(top, "/")
+	for name := range strings.SplitSeq(strings.TrimPrefix(filepath.Dir(g.path), top), "/") {
 		parent := dir
 		dir = filepath.Join(parent, name)
 		if covered[parent] && unix.Mkdir(dir, 0o755) == nil {
@@ -118,9 +142,17 @@ func (v *View) reveal(g grant, source int, covered covers) (err error) {
 
 // enterNamespace gives the calling thread the tenant's mounts, and its user for access to files.
 func (v *View) enterNamespace() error {
-	if err := unix.Unshare(unix.CLONE_FS); err != nil {
+	if err := joinMounts(v.handle); err != nil {
 		return err
 	}
 	unix.Umask(tenantUmask)
-	return errors.Join(unix.Setns(int(v.handle.Fd()), unix.CLONE_NEWNS), forbidNewPrivileges(), v.rules.User.enter())
+	return errors.Join(forbidNewPrivileges(), v.rules.User.enter())
+}
+
+// joinMounts moves the calling thread into a mount namespace, and gives it a umask of its own.
+func joinMounts(namespace *os.File) error {
+	if err := unix.Unshare(unix.CLONE_FS); err != nil {
+		return err
+	}
+	return withDescriptor(namespace, func(fd int) error { return unix.Setns(fd, unix.CLONE_NEWNS) })
 }

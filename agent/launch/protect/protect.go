@@ -47,7 +47,7 @@ func Choose(setting string) (Method, error) {
 	return Landlock, noUsers
 }
 
-// Rules say what a tenant can reach besides the system's files. Paths that do not exist are ignored.
+// Rules say what a tenant can reach besides the system's files. Only hidden paths count if they do not exist.
 type Rules struct {
 	Method Method
 	User   User // only for Users
@@ -62,8 +62,10 @@ type Rules struct {
 type View struct {
 	rules  Rules
 	hidden []string // resolved
+	unseen []string // the hidden paths that neither this view nor an earlier one has found
 	grants []grant  // parents first
 	handle *os.File // of the mount namespace or the ruleset
+	root   *os.File // of the mount namespace
 }
 
 // NewView applies rules to the files that exist now. It returns previous if that is still right, and nil for None.
@@ -72,6 +74,7 @@ func NewView(rules Rules, previous *View) (_ *View, err error) {
 		return nil, nil //nolint:nilnil // a nil View is valid
 	}
 	v := &View{rules: rules}
+	v.findHidden(previous)
 	v.findGrants()
 	if previous != nil && slices.Equal(v.grants, previous.grants) && slices.Equal(v.hidden, previous.hidden) {
 		return previous, nil
@@ -90,7 +93,7 @@ func NewView(rules Rules, previous *View) (_ *View, err error) {
 // Close releases a view that starts no more processes. The garbage collector closes one that was replaced.
 func (v *View) Close() {
 	if v != nil {
-		_ = v.handle.Close()
+		_, _ = v.handle.Close(), v.root.Close()
 	}
 }
 
@@ -171,3 +174,15 @@ func openExact(path string) (int, error) {
 }
 
 func descriptorPath(fd int) string { return fmt.Sprint("/proc/self/fd/", fd) }
+
+// withDescriptor keeps a file open while f uses it, so that its number cannot become that of another view.
+func withDescriptor(file *os.File, f func(fd int) error) error {
+	conn, err := file.SyscallConn()
+	if err != nil {
+		return err
+	}
+	if closed := conn.Control(func(fd uintptr) { err = f(int(fd)) }); closed != nil {
+		return closed
+	}
+	return err
+}

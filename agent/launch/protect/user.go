@@ -93,10 +93,12 @@ func ClaimUser(dir, tenant string) (User, error) {
 			return User{}, err
 		}
 		if holder, err := os.Readlink(claim); err != nil || holder == tenant {
-			return User{ID: id, Groups: append([]int{int(firstNodeID + hash(dir)%nodeIDs)}, acceleratorGroups()...)}, err
+			return User{ID: id, Groups: append([]int{nodeGroup(dir)}, acceleratorGroups()...)}, err
 		}
 	}
 }
+
+func nodeGroup(usersDir string) int { return int(firstNodeID + hash(usersDir)%nodeIDs) }
 
 func acceleratorGroups() (groups []int) {
 	for _, path := range glob(acceleratorFiles...) {
