@@ -50,6 +50,7 @@ const (
 	WorkingDirSnapshot      Rule = "working-dir-snapshot"
 	GroupThreads            Rule = "group-threads"
 	JavaLockReuse           Rule = "java-lock-reuse"
+	GoFields                Rule = "go-fields"
 )
 
 var table = []Change{
@@ -242,5 +243,10 @@ var table = []Change{
 		Rule: JavaLockReuse, Scope: Program, Since: "0.6", Option: "`KVClient.lock` for each block",
 		Old: "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
 		New: "it throws an exception",
+	},
+	{
+		Rule: GoFields, Scope: Program, Since: "0.6", Option: "a field, a pointer or a map",
+		Old: "Go drops a field that its struct lacks, and reads `None` as a zero value",
+		New: "Go refuses a value that its type cannot hold",
 	},
 }

@@ -40,7 +40,8 @@ func (r Reader) decode(b []byte, into any) error {
 
 type decoder struct {
 	Reader
-	b []byte
+	b     []byte
+	field *field // the innermost one that is being read
 }
 
 // kind says what a value is; its parts, or bytes, follow.
@@ -332,8 +333,7 @@ var unmarshalerType = reflect.TypeFor[encoding.TextUnmarshaler]()
 
 func (d *decoder) set(v reflect.Value, t token, depth int) error {
 	if t.kind == isNil {
-		v.SetZero()
-		return nil
+		return d.setNone(v)
 	}
 	if v.Kind() == reflect.Struct && fieldsOf(v.Type()).isScanner {
 		return d.scan(v, t, depth)
@@ -496,9 +496,13 @@ func (d *decoder) setMap(v reflect.Value, t token, depth int) error {
 	return nil
 }
 
-// setStruct leaves fields alone of which nothing was said, and passes over what has no field.
+// setStruct leaves fields alone of which nothing was said. A key without a field of its own is a Loss.
 func (d *decoder) setStruct(v reflect.Value, t token, depth int) error {
 	fs := fieldsOf(v.Type())
+	isSet := make([]bool, 128) // on the stack
+	if len(fs.list) > len(isSet) {
+		isSet = make([]bool, len(fs.list))
+	}
 	for range t.n {
 		key, err := d.next()
 		if err != nil {
@@ -509,15 +513,34 @@ func (d *decoder) setStruct(v reflect.Value, t token, depth int) error {
 		}
 		f := fs.find(string(key.data))
 		if f == nil {
+			if err := d.lose(Loss{Struct: v.Type(), Field: string(key.data)}); err != nil {
+				return err
+			}
 			if _, err := d.any(depth); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := d.into(reach(v, f.index), depth); err != nil {
-			return yr.E(f.name, yr.Deserialization, "%v", err)
+		if isSet[f.position] {
+			if err := d.lose(Loss{Struct: v.Type(), Field: f.name, Repeated: true}); err != nil {
+				return err
+			}
+		}
+		isSet[f.position] = true
+		if err := d.setField(v, f, depth); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+func (d *decoder) setField(v reflect.Value, f *field, depth int) error {
+	outer := d.field
+	d.field = f
+	if err := d.into(reach(v, f.index), depth); err != nil {
+		return yr.E(f.name, yr.Deserialization, "%v", err)
+	}
+	d.field = outer
 	return nil
 }
 

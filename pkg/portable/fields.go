@@ -18,6 +18,9 @@ type field struct {
 	name      string
 	index     []int
 	omitEmpty bool
+
+	owner    reflect.Type // the struct
+	position int          // in its list
 }
 
 // in is the field of v, if it travels: no nil pointer is on the way and it is not to be left out.
@@ -57,6 +60,7 @@ func fieldsOf(t reflect.Type) *fields {
 		fs.list = append(fs.list, field{name: name, index: f.Index, omitEmpty: strings.Contains(options, "omitempty")})
 	}
 	for i := range fs.list {
+		fs.list[i].owner, fs.list[i].position = t, i
 		fs.by[fs.list[i].name] = &fs.list[i]
 	}
 	found, _ := known.LoadOrStore(t, fs)

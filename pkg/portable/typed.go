@@ -21,6 +21,10 @@ type Reader struct {
 	Owner any             // is passed to every Scanner
 
 	ReadsPickles bool // of plain data; a daemon does not, because a small pickle can take much memory
+
+	// OnLoss returns the error of a Loss, or nil to go on without that part. A daemon has none, so that it can read what
+	// later versions have written.
+	OnLoss func(Loss) error
 }
 
 // Arguments reads the serialized arguments of a call into settable values. Each argument that is a reference has its
@@ -80,9 +84,9 @@ func (d *decoder) setByPosition(v reflect.Value, t token, depth int) error {
 	if len(fields) != t.n {
 		return unreadable("a list of %d does not fit into a Go %s, which has %d fields", t.n, v.Type(), len(fields))
 	}
-	for _, f := range fields {
-		if err := d.into(reach(v, f.index), depth); err != nil {
-			return yr.E(f.name, yr.Deserialization, "%v", err)
+	for i := range fields {
+		if err := d.setField(v, &fields[i], depth); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -109,3 +109,12 @@ func TestADraftWritesItsLargeSlicesInParts(t *testing.T) {
 		require.True(t, reflect.DeepEqual(value, got))
 	}
 }
+
+func BenchmarkDecodeStruct(b *testing.B) {
+	var tree Tree
+	serialized, _ := portable.AppendSerialized(nil, Tree{Name: "root", Children: []Tree{{Name: "a"}, {Name: "b"}}}, nil)
+	b.ReportAllocs()
+	for b.Loop() {
+		_ = portable.DecodeSerialized(serialized, &tree, nil)
+	}
+}

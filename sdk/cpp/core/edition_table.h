@@ -97,6 +97,9 @@ constexpr Rule kGroupThreads{"group-threads", "0.5",
 constexpr Rule kJavaLockReuse{"java-lock-reuse", "0.6",
     "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
     "it throws an exception"};
+constexpr Rule kGoFields{"go-fields", "0.6",
+    "Go drops a field that its struct lacks, and reads `None` as a zero value",
+    "Go refuses a value that its type cannot hold"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -127,6 +130,7 @@ constexpr Rule kRules[] = {
     kWorkingDirSnapshot,
     kGroupThreads,
     kJavaLockReuse,
+    kGoFields,
 };
 // clang-format on
 

@@ -68,7 +68,7 @@ func Call[R any](ctx context.Context, a Actor, method string, args ...any) (R, e
 	})
 	switch {
 	case err == nil:
-		return jsonapi.Decode[R](op, result)
+		return jsonapi.Decode[R](a.client, op, result)
 	case errors.Is(err, yr.UserException):
 		return zero, &Error{err}
 	case jsonapi.IsOutage(err) && ctx.Err() == nil:

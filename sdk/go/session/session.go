@@ -71,6 +71,9 @@ type Session struct {
 
 	oldRules sync.Map // the edition.Rule values that were reported
 
+	losses       sync.Map     // the portable.Loss values that have had their warning
+	lossWarnings atomic.Int32 // their number
+
 	// Set before Open, called by the reader.
 	handlers [256]func(h wire.Header, body []byte)
 	joined   []func(resumed bool)

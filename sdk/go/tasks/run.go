@@ -75,7 +75,7 @@ func (r Run[R]) Result(ctx context.Context) (R, error) {
 	if bytes.HasPrefix(ended[0].Output, []byte{pickleStart}) {
 		return zero, yr.E(op, yr.Deserialization, "Python has started this task, so only Python reads its result")
 	}
-	return jsonapi.Decode[R](op, ended[0].Output)
+	return jsonapi.Decode[R](r.client, op, ended[0].Output)
 }
 
 type view struct {

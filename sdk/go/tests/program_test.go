@@ -26,6 +26,7 @@ func TestMain(m *testing.M) {
 		_, _ = yr.Open(context.Background(), yr.Options{})
 	}
 	yr.Register(Add, Echo, Fail, Fibonacci, Hold, Nest, Scale, Secret, Count, Sum, AddTo, ThirdTime, Plain, NewCounter)
+	yr.Register(Book, NewLedger)
 	yr.Main(func() {
 		_ = os.Setenv(edition.Variable, string(edition.Newest))
 		m.Run()

@@ -179,7 +179,9 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	}
 	c := newClient(session.Options{Node: node, Hello: hello})
 	c.failsFast, c.own.program = o.FailIfUnreachable, hello.GetEnvVars()[programVariable]
-	c.reader.ReadsPickles = o.Node == nil
+	if o.Node == nil {
+		c.reader.ReadsPickles, c.reader.OnLoss = true, c.session.CheckLoss
+	}
 	if err := c.session.Open(ctx); err != nil {
 		return nil, err
 	}

@@ -37,6 +37,7 @@ class Rule:
     WORKING_DIR_SNAPSHOT = "working-dir-snapshot"
     GROUP_THREADS = "group-threads"
     JAVA_LOCK_REUSE = "java-lock-reuse"
+    GO_FIELDS = "go-fields"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -180,5 +181,10 @@ CHANGES = {
         "0.6",
         "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
         "it throws an exception",
+    ),
+    Rule.GO_FIELDS: (
+        "0.6",
+        "Go drops a field that its struct lacks, and reads `None` as a zero value",
+        "Go refuses a value that its type cannot hold",
     ),
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/portable"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -77,12 +78,12 @@ func Encode(op string, value any) ([]byte, error) {
 }
 
 // Decode reads a result. Unlike json.Unmarshal, it refuses unknown fields, and null for a type that has no nil.
-func Decode[R any](op string, text []byte) (R, error) {
+// For such a null inside the result, the client's edition decides.
+func Decode[R any](c Client, op string, text []byte) (R, error) {
 	var result, zero R
 	wanted := reflect.TypeFor[R]()
-	nilable := []reflect.Kind{reflect.Pointer, reflect.Interface, reflect.Map, reflect.Slice}
 	if text = bytes.TrimSpace(text); len(text) == 0 || string(text) == "null" {
-		if wanted.Size() == 0 || slices.Contains(nilable, wanted.Kind()) {
+		if portable.HoldsNone(wanted) {
 			return zero, nil
 		}
 		return zero, yr.E(op, yr.Deserialization, "the result is None, which is no %s; ask for a pointer", wanted)
@@ -92,6 +93,13 @@ func Decode[R any](op string, text []byte) (R, error) {
 	decoder.UseNumber()
 	if err := decoder.Decode(&result); err != nil {
 		return zero, yr.E(op, yr.Deserialization, "the result %.200s is no %s: %v", text, wanted, err)
+	}
+	if bytes.Contains(text, []byte("null")) {
+		var value any
+		_ = json.Unmarshal(text, &value) // only a number beyond float64 fails, and the rest is read all the same
+		if err := checkNulls(value, wanted, portable.Loss{}, c.Session().CheckLoss); err != nil {
+			return zero, yr.Wrap(op, yr.Deserialization, err)
+		}
 	}
 	return result, nil
 }
