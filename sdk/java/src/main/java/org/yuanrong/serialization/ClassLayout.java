@@ -7,11 +7,21 @@ import java.lang.reflect.AnnotatedElement;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
+import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.IdentityHashMap;
+import java.util.LinkedList;
 import java.util.List;
+import java.util.Map;
+import java.util.PriorityQueue;
 import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.regex.Pattern;
 
 /** The facts about a class and its superclasses that decide how its objects are serialized. */
@@ -25,6 +35,19 @@ final class ClassLayout {
           "com\\.fasterxml\\.jackson\\..*\\.Json(Ignore|IgnoreType|IncludeProperties|AutoDetect|Value"
               + "|Serialize|Deserialize|BackReference|IdentityInfo)");
 
+  private static final List<Class<?>> PLAIN_CONTAINERS =
+      Arrays.asList(
+          ArrayList.class,
+          LinkedList.class,
+          ArrayDeque.class,
+          PriorityQueue.class,
+          HashSet.class,
+          TreeSet.class,
+          HashMap.class,
+          TreeMap.class,
+          EnumMap.class,
+          IdentityHashMap.class);
+
   final Class<?> type;
 
   /** The instance fields that are not transient. */
@@ -34,6 +57,9 @@ final class ClassLayout {
 
   /** The names of the methods of Java serialization, if the class is {@code Serializable}. */
   final Set<String> hooks = new HashSet<>();
+
+  /** Whether one of these methods is not the JDK's. */
+  boolean hasOwnHooks;
 
   /** Whether some field belongs to the JDK, which reflection may not read. */
   boolean hasJdkFields;
@@ -59,6 +85,7 @@ final class ClassLayout {
       for (Method method : c.getDeclaredMethods()) {
         if (isSerializable() && HOOKS.contains(method.getName())) {
           hooks.add(method.getName());
+          hasOwnHooks |= !isJdk(c);
         }
         reliesOnJackson |= !isJdk(c) && isCustomized(method);
         exposesTransient |= !isJdk(c) && exposesTransient(method);
@@ -83,6 +110,24 @@ final class ClassLayout {
 
   boolean isSerializable() {
     return Serializable.class.isAssignableFrom(type);
+  }
+
+  boolean isContainer() {
+    return Map.class.isAssignableFrom(type) || Collection.class.isAssignableFrom(type);
+  }
+
+  /** Returns whether it is or extends a collection that no thread may change while it is read. */
+  boolean isPlainContainer() {
+    return PLAIN_CONTAINERS.stream().anyMatch(plain -> plain.isAssignableFrom(type));
+  }
+
+  /** Returns whether it is or extends a collection of the JDK that may be safe for threads. */
+  boolean mayBeConcurrent() {
+    Class<?> base = type;
+    while (!isJdk(base)) {
+      base = base.getSuperclass();
+    }
+    return !isPlainContainer() && (base == type || Serializable.class.isAssignableFrom(base));
   }
 
   boolean isRecord() {

@@ -144,7 +144,7 @@ public final class Encoder extends OutgoingValue implements AutoCloseable {
             new byte[] {JavaForm.GRAPH},
             initial ? Readers.OTHERS_FIRST : Readers.ANY);
     if (form.tags[0] == JavaForm.REFUSED
-        && (form.losesComparator(0) || JavaClassesRule.applies())) {
+        && (!form.allowsFallback(0) || JavaClassesRule.applies())) {
       throw cannotSerialize(object, 0, form.reason(0), null);
     }
     if (standIn != null) { // older workers would take nil for no state, but fail on this name

@@ -7,8 +7,10 @@ import com.esotericsoftware.kryo.kryo5.io.Output;
 import com.esotericsoftware.kryo.kryo5.objenesis.instantiator.ObjectInstantiator;
 import com.esotericsoftware.kryo.kryo5.objenesis.strategy.StdInstantiatorStrategy;
 import com.esotericsoftware.kryo.kryo5.serializers.ClosureSerializer;
+import com.esotericsoftware.kryo.kryo5.serializers.CollectionSerializer;
 import com.esotericsoftware.kryo.kryo5.serializers.EnumNameSerializer;
 import com.esotericsoftware.kryo.kryo5.serializers.FieldSerializer;
+import com.esotericsoftware.kryo.kryo5.serializers.MapSerializer;
 import com.esotericsoftware.kryo.kryo5.util.DefaultClassResolver;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Modifier;
@@ -104,7 +106,13 @@ final class Graph extends Kryo {
     try {
       boolean cyclic = bytes[bytes.length - 1] != 0;
       graph.deferred = cyclic ? new ArrayList<>() : null;
-      Object root = graph.readClassAndObject(new Input(bytes, offset, bytes.length - offset));
+      Input in = new Input(bytes, offset, bytes.length - offset);
+      Object root = graph.readClassAndObject(in);
+      if (in.position() != bytes.length - 1) {
+        throw new Refusal(
+            "it is damaged, probably because a collection changed while yr 0.5.0 wrote it;"
+                + " write it again");
+      }
       if (cyclic) {
         graph.deferred.forEach(Runnable::run);
       }
@@ -189,7 +197,7 @@ final class Graph extends Kryo {
     return Arrays.equals(queue.toArray(), refilled.toArray());
   }
 
-  private static Collection<?> keysOf(Object container) {
+  static Collection<?> keysOf(Object container) {
     return container instanceof Map ? ((Map<?, ?>) container).keySet() : (Collection<?>) container;
   }
 
@@ -201,13 +209,21 @@ final class Graph extends Kryo {
     private final boolean byFields;
     private final boolean reliesOnJackson;
 
+    /** Kryo's serializers of collections write the size before they iterate. */
+    private final boolean needsSnapshot;
+
+    /** False if another thread may have changed the container after its size was written. */
+    private final boolean hasExactSize;
+
     Checked(ClassLayout layout, Serializer<Object> inner) {
       this.layout = layout;
       this.inner = inner;
-      isContainer =
-          Map.class.isAssignableFrom(layout.type) || Collection.class.isAssignableFrom(layout.type);
+      isContainer = layout.isContainer();
       byFields = inner instanceof FieldSerializer || layout.isRecord();
       reliesOnJackson = layout.reliesOnJackson && !GraphSerializers.isHandle(layout.type);
+      Serializer<?> kind = inner;
+      needsSnapshot = kind instanceof MapSerializer || kind instanceof CollectionSerializer;
+      hasExactSize = needsSnapshot || isContainer && !byFields && !layout.mayBeConcurrent();
     }
 
     @Override
@@ -221,11 +237,12 @@ final class Graph extends Kryo {
       if (byFields) {
         out.writeInt(layout.fingerprint);
       }
-      if (isContainer) {
-        out.writeVarInt(keysOf(value).size(), true);
+      Object contents = needsSnapshot ? Snapshots.of(value) : value;
+      if (isContainer && !(inner instanceof JdkSerializer)) { // which writes the size itself
+        out.writeVarInt(keysOf(contents).size(), true);
       }
       int id = references.enter();
-      inner.write(kryo, out, value);
+      inner.write(kryo, out, contents);
       references.leave(id);
     }
 
@@ -245,7 +262,7 @@ final class Graph extends Kryo {
             type.getName() + " becomes another class through its writeReplace or readResolve");
       }
       if (deferred != null && (value instanceof Map || value instanceof Collection)) {
-        deferred.add(() -> requireIntact(value, isContainer ? size : keysOf(value).size()));
+        deferred.add(() -> requireIntact(value, hasExactSize ? size : keysOf(value).size()));
       }
       return value;
     }

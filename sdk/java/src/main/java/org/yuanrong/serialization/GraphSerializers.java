@@ -207,11 +207,12 @@ final class GraphSerializers {
   }
 
   /** Keeps whether a map is in the order of access, which only an experiment can tell. */
-  private static final class LinkedMaps extends MapSerializer<LinkedHashMap<Object, Object>> {
+  private static final class LinkedMaps extends MapSerializer<Map<Object, Object>> {
     @Override
     @SuppressWarnings("unchecked")
-    protected void writeHeader(Kryo kryo, Output out, LinkedHashMap<Object, Object> map) {
-      Map<Object, Object> probe = (Map<Object, Object>) map.clone();
+    protected void writeHeader(Kryo kryo, Output out, Map<Object, Object> snapshot) {
+      Object map = ((Snapshots.Entries<?, ?>) snapshot).original;
+      Map<Object, Object> probe = (Map<Object, Object>) ((LinkedHashMap<?, ?>) map).clone();
       probe.clear();
       probe.put(false, null);
       probe.put(true, null);
@@ -220,8 +221,8 @@ final class GraphSerializers {
     }
 
     @Override
-    protected LinkedHashMap<Object, Object> create(
-        Kryo kryo, Input in, Class<? extends LinkedHashMap<Object, Object>> type, int size) {
+    protected Map<Object, Object> create(
+        Kryo kryo, Input in, Class<? extends Map<Object, Object>> type, int size) {
       return new LinkedHashMap<>(16, 0.75f, in.readBoolean());
     }
   }

@@ -134,8 +134,9 @@ public final class JavaForm {
     return ((String[]) elements[index])[2];
   }
 
-  boolean losesComparator(int index) {
-    return ((String[]) elements[index])[1].equals(Refusal.Fallback.UNSORTED.name());
+  /** Returns whether any receiver may read the MessagePack of a refused value instead. */
+  boolean allowsFallback(int index) {
+    return ((String[]) elements[index])[1].equals(Refusal.Fallback.ALLOWED.name());
   }
 
   byte[] toBytes() {

@@ -17,6 +17,8 @@ import java.lang.reflect.Field;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.ConcurrentModificationException;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -27,6 +29,8 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.locks.Lock;
 import java.util.regex.Pattern;
 import lombok.RequiredArgsConstructor;
 
@@ -46,22 +50,50 @@ final class JdkSerializer extends Serializer<Object> {
   private final Field dropped;
   private final boolean isJdk;
   private final boolean isUnmodifiable;
+  private final boolean isContainer;
+  private final boolean isSynchronizedWrapper;
+
+  /** A plain collection, unless its own hooks might change it. */
+  private final boolean mustNotChange;
 
   JdkSerializer(ClassLayout layout) {
     dropped = layout.droppedField();
     isJdk = ClassLayout.isJdk(layout.type);
     isUnmodifiable = UNMODIFIABLE.matcher(layout.type.getName()).lookingAt();
+    isContainer = layout.isContainer();
+    isSynchronizedWrapper = layout.type.getName().startsWith("java.util.Collections$Synchronized");
+    mustNotChange = layout.isPlainContainer() && !layout.hasOwnHooks;
   }
 
   @Override
   public void write(Kryo kryo, Output out, Object value) {
     Object root = serializable(value, ((Graph) kryo).keepsClasses);
-    ByteArrayOutputStream bytes = new ByteArrayOutputStream(256);
+    if (isSynchronizedWrapper) {
+      synchronized (root) { // its own writeObject holds the lock, but the collection is a part
+        writeWithParts(kryo, out, root);
+      }
+    } else {
+      writeWithParts(kryo, out, root);
+    }
+  }
+
+  /** A container begins with its size, which {@link Graph} reads. */
+  private void writeWithParts(Kryo kryo, Output out, Object root) {
+    Iterator<?> witness = mustNotChange ? Graph.keysOf(root).iterator() : null;
+    int size = isContainer ? Graph.keysOf(root).size() : 0;
     List<Object> parts = new ArrayList<>();
-    try (ObjectOutputStream stream = new Writer(bytes, parts)) {
-      stream.writeObject(root);
-    } catch (IOException e) {
-      throw Refusal.of(e);
+    byte[] bytes =
+        root instanceof ArrayBlockingQueue ? streamOfQueue(root, parts) : streamOf(root, parts);
+    if (witness != null) {
+      if (Graph.keysOf(root).size() != size) {
+        throw new ConcurrentModificationException();
+      }
+      if (size > 0) {
+        witness.next(); // also fails after changes that have left the size as it was
+      }
+    }
+    if (isContainer) {
+      out.writeVarInt(size, true);
     }
     out.writeVarInt(parts.size(), true);
     for (Object part : parts) {
@@ -78,7 +110,39 @@ final class JdkSerializer extends Serializer<Object> {
             : e;
       }
     }
-    GraphSerializers.writeSized(out, bytes.toByteArray());
+    GraphSerializers.writeSized(out, bytes);
+  }
+
+  /** Returns the Java serialization of an object, and adds its parts to the list. */
+  private static byte[] streamOf(Object root, List<Object> parts) {
+    ByteArrayOutputStream bytes = new ByteArrayOutputStream(256);
+    try (ObjectOutputStream stream = new Writer(bytes, parts)) {
+      stream.writeObject(root);
+    } catch (IOException e) {
+      throw Refusal.of(e);
+    }
+    return bytes.toByteArray();
+  }
+
+  /**
+   * An {@code ArrayBlockingQueue} is serialized without its lock, so its indexes might not match
+   * its array. The lock is private, but it is one of the parts, and follows the array.
+   */
+  private static byte[] streamOfQueue(Object queue, List<Object> parts) {
+    byte[] unlocked = streamOf(queue, parts);
+    if (parts.size() < 2 || !(parts.get(0) instanceof Object[] && parts.get(1) instanceof Lock)) {
+      return unlocked; // a subclass has replaced itself
+    }
+    Lock lock = (Lock) parts.get(1);
+    parts.clear();
+    lock.lock();
+    try {
+      byte[] bytes = streamOf(queue, parts);
+      parts.set(0, ((Object[]) parts.get(0)).clone());
+      return bytes;
+    } finally {
+      lock.unlock();
+    }
   }
 
   @Override
@@ -164,7 +228,7 @@ final class JdkSerializer extends Serializer<Object> {
       return new TreeMap<>((SortedMap<?, ?>) value);
     }
     if (value instanceof SortedSet) {
-      return new TreeSet<>((SortedSet<?>) value);
+      return copyOfSorted((SortedSet<?>) value);
     }
     if (value instanceof Map) {
       return new LinkedHashMap<>((Map<?, ?>) value);
@@ -172,6 +236,13 @@ final class JdkSerializer extends Serializer<Object> {
     return value instanceof Set
         ? new LinkedHashSet<>((Set<?>) value)
         : new ArrayList<>((Collection<?>) value);
+  }
+
+  /** The constructor would rely on the size, and the keys of a concurrent map may change. */
+  private static <T> SortedSet<T> copyOfSorted(SortedSet<T> set) {
+    SortedSet<T> copy = new TreeSet<>(set.comparator());
+    set.forEach(copy::add);
+    return copy;
   }
 
   /** Takes the place of a part in the stream. */

@@ -69,7 +69,7 @@ public final class JsonValues {
     DateTimeFormatter time = DateTimeFormatter.ofPattern("HH:mm:ss.SSSSSS");
     DateTimeFormatter local = DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss.SSSSSS");
     DateTimeFormatter offset = DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss.SSSSSSxxxxx");
-    SimpleModule types = new SimpleModule();
+    SimpleModule types = new SimpleModule().setSerializerModifier(new ListSnapshots());
     asText(types, BigDecimal.class, BigDecimal::toString, BigDecimal::new);
     asText(types, LocalDate.class, LocalDate::toString, LocalDate::parse);
     asText(types, LocalTime.class, time::format, LocalTime::parse);

@@ -1,5 +1,6 @@
 package org.yuanrong.serialization;
 
+import java.util.ConcurrentModificationException;
 import org.yuanrong.runtime.Errors;
 
 /** Says why a value cannot arrive unchanged. */
@@ -35,6 +36,13 @@ final class Refusal extends RuntimeException {
     String field = trace.length < 2 ? "" : "in the field " + trace[1].split("\n", 2)[0] + ": ";
     if (root instanceof Refusal) {
       return new Refusal(((Refusal) root).fallback, field + root.getMessage());
+    }
+    if (root instanceof ConcurrentModificationException) {
+      return new Refusal(
+          Fallback.NONE,
+          field
+              + "a collection changed while it was written; keep another thread from changing it"
+              + " meanwhile, or use one of java.util.concurrent");
     }
     if (root instanceof StackOverflowError || root.toString().contains("StackOverflow")) {
       return new Refusal(

@@ -71,6 +71,7 @@ public class Serializer {
     SimpleModule types =
         new SimpleModule()
             .setDeserializerModifier(new BeansFromMaps())
+            .setSerializerModifier(new ListSnapshots())
             .addSerializer(ObjectRef.class, new ObjectRefSerializer())
             .addDeserializer(ObjectRef.class, new ObjectRefDeserializer())
             .addDeserializer(TypedRef.class, new ExtensionDeserializer<>(TypedRef.class))
