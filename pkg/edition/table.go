@@ -51,6 +51,8 @@ const (
 	GroupThreads            Rule = "group-threads"
 	JavaLockReuse           Rule = "java-lock-reuse"
 	GoFields                Rule = "go-fields"
+	ActorThreads            Rule = "actor-threads"
+	ThreadCircles           Rule = "thread-circles"
 )
 
 var table = []Change{
@@ -248,5 +250,15 @@ var table = []Change{
 		Rule: GoFields, Scope: Program, Since: "0.6", Option: "a field, a pointer or a map",
 		Old: "Go drops a field that its struct lacks, and reads `None` as a zero value",
 		New: "Go refuses a value that its type cannot hold",
+	},
+	{
+		Rule: ActorThreads, Scope: Program, Since: "0.6", Option: "",
+		Old: "a thread of an actor's worker that belongs to no running method can call actors and tasks",
+		New: "the call of a thread that belongs to no running method fails",
+	},
+	{
+		Rule: ThreadCircles, Scope: Program, Since: "0.6", Option: "",
+		Old: "a circle of calls through a thread of an actor's method can wait until the method ends",
+		New: "a circle of calls through any thread of a method fails at once",
 	},
 }

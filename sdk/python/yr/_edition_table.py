@@ -38,6 +38,8 @@ class Rule:
     GROUP_THREADS = "group-threads"
     JAVA_LOCK_REUSE = "java-lock-reuse"
     GO_FIELDS = "go-fields"
+    ACTOR_THREADS = "actor-threads"
+    THREAD_CIRCLES = "thread-circles"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -186,5 +188,15 @@ CHANGES = {
         "0.6",
         "Go drops a field that its struct lacks, and reads `None` as a zero value",
         "Go refuses a value that its type cannot hold",
+    ),
+    Rule.ACTOR_THREADS: (
+        "0.6",
+        "a thread of an actor's worker that belongs to no running method can call actors and tasks",
+        "the call of a thread that belongs to no running method fails",
+    ),
+    Rule.THREAD_CIRCLES: (
+        "0.6",
+        "a circle of calls through a thread of an actor's method can wait until the method ends",
+        "a circle of calls through any thread of a method fails at once",
     ),
 }

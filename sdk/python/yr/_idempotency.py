@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import hashlib
+import threading
 import time
 from contextvars import ContextVar
 from typing import Any, Callable
 
-_scope: ContextVar[Scope | None] = ContextVar("yr_message")
+entered: ContextVar[Scope | None] = ContextVar("yr_message")
+in_thread: ContextVar[bool] = ContextVar("yr_in_thread", default=False)  # one that an actor's method uses
 step_scope: Callable[[], Scope | None] | None = None  # set in a process that runs tasks
+thread_check: Callable[[], object] | None = None  # set in a process that runs actors
 
 
 class Scope:
@@ -19,17 +22,27 @@ class Scope:
         self.digest = digest  # of a request, without readings of the clock
         self.counts: dict[bytes, int] = {}  # of equal requests
         self.changed = False  # a request has changed another actor or a task
+        self.has_ended = False
+        self.lock = threading.Lock()  # protects ``counts``
 
     def __enter__(self) -> Scope:
-        self._token = _scope.set(self if self.message else None)
+        self._token = entered.set(self if self.message else None)
         return self
 
     def __exit__(self, *_: object) -> None:
-        _scope.reset(self._token)
+        self.has_ended = True
+        entered.reset(self._token)
 
 
 def _current() -> Scope | None:
-    return _scope.get(step_scope() if step_scope else None)
+    scope = entered.get(step_scope() if step_scope else None)
+    return None if scope and scope.has_ended and in_thread.get() else scope  # the thread may serve other messages now
+
+
+def check_thread() -> None:
+    """Before a request: raise if the calling thread of an actor's worker may not send one."""
+    if thread_check:
+        thread_check()
 
 
 def is_active() -> bool:
@@ -48,5 +61,9 @@ def next_key(*request: Any) -> str | None:
     if (scope := _current()) is None:
         return None
     digest = scope.digest(scope.message, request, scope.begun)
-    scope.counts[digest] = count = scope.counts.get(digest, 0) + 1
+    if in_thread.get():
+        # All threads share one count, because each attempt may divide the work among them in another way.
+        digest += b" in a thread"
+    with scope.lock:
+        scope.counts[digest] = count = scope.counts.get(digest, 0) + 1
     return "actor-" + hashlib.sha256(ascii((scope.message, digest, count)).encode()).hexdigest()[:32]

@@ -7,7 +7,7 @@ import contextlib
 import contextvars
 import threading
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Callable
 
 from . import attempt as attempts, interpreter
 from .attempt import RunningAttempt
@@ -190,18 +190,17 @@ def _start(parent: Branch, start: Any, thread: Any) -> None:
     if type(thread).__module__.startswith("anyio."):  # a pool's thread, which runs each job in its caller's branch
         start(thread)
         return
-    branch, run = parent.fork(interpreter.target_of(thread)), thread.run
+    branch = parent.fork(interpreter.target_of(thread))
     branch.blocks_sleep = not (thread.daemon or branch.detached)
 
-    def run_in_branch() -> None:
+    def run_in_branch(run: Callable[[], None]) -> None:
         try:
             with within(branch):
                 run()
         finally:
             of(branch.attempt).threads.discard(branch)
-            vars(thread).pop("run", None)
 
-    thread.run = run_in_branch
+    interpreter.wrap_run(thread, run_in_branch)
     start(thread)
     of(branch.attempt).threads.add(branch)
     if branch.detached or "run" not in vars(thread):

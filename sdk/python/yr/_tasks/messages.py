@@ -22,6 +22,7 @@ def encode(target: Any, event: str, value: Any, key: str | None) -> dict[str, An
     """Return the request that sends an event. Its field ``request`` is empty if the event has no key."""
     if key is not None and not (isinstance(key, str) and key):
         raise YRValueError(errors.INVALID, message=f"the key of an event is text, and not empty: {key!r:.60}")
+    _idempotency.check_thread()
     _idempotency.note_change()
     key = key or _idempotency.next_key("send", target, event, value) or ""
     request = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # 0.1.0 ignores "key"

@@ -99,6 +99,7 @@ class Task(Generic[P, R]):
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Start the task, and return once the start is on disk. See ``options`` for a transaction of Django."""
+        _idempotency.check_thread()
         _idempotency.note_change()
         if "key" not in self._options and (key := _idempotency.next_key("start", self._origin.name, args, kwargs)):
             return self.options(key=key).start(*args, **kwargs)
@@ -164,6 +165,7 @@ class Task(Generic[P, R]):
         """Start a task for each call that the built-in ``map`` would make. Up to 250 share one disk write."""
         if "key" in self._options:
             raise YRValueError(errors.INVALID, message="a key names one task; use start() with it, not map()")
+        _idempotency.check_thread()
         if _idempotency.is_active():  # each needs a key of its own
             start: Any = self.start
             return [start(*args) for args in zip(*iterables)]

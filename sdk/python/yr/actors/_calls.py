@@ -7,12 +7,13 @@ import inspect
 import json
 import os
 import sys
+import threading
 from contextvars import ContextVar, copy_context
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
-from yr import _idempotency, _release, _units
+from yr import _edition, _idempotency, _release, _units
 
 from . import _encoding, _hints, _node
 from ._dump import Note, gather
@@ -25,16 +26,70 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 
+class Effects:
+    """The messages that a method and its threads have sent. They are stored with the state if the method returns."""
+
+    def __init__(self) -> None:
+        self.held: list[dict[str, Any]] = []
+        self.is_closed = False  # the method has ended
+        self._lock = threading.Lock()
+
+    def hold(self, effect: dict[str, Any]) -> bool:
+        """Add a message. Return false if the method has ended, and the edition lets the caller send it instead."""
+        with self._lock:
+            if not self.is_closed:
+                self.held.append(effect)
+                return True
+        _refuse_thread()
+        return False
+
+    def close(self) -> None:
+        """Accept no further message."""
+        with self._lock:
+            self.is_closed = True
+
+
 @dataclass
 class RunningCall:
-    """The running call of an actor's method, and the messages that it has sent."""
+    """The running call of an actor's method, as one of its threads sees it."""
 
     address: tuple[str, str]
     chain: list[str]  # the actors that wait for each other, with this one last
-    effects: list[dict[str, Any]] = field(default_factory=list)
+    effects: Effects
+    is_awaited: bool = True  # the method cannot end before this thread's code
+
+    def waiting_actors(self, callee: tuple[str, str]) -> list[str]:
+        """Return the actors that count as waiting for a call from this thread."""
+        if self.is_awaited or _edition.has(_edition.Rule.THREAD_CIRCLES):
+            return self.chain
+        if "/".join(callee) in self.chain:
+            text = f"a thread of actor {self.chain[-1]} calls {'/'.join(callee)}, which is busy until the method ends"
+            _edition.notice(_edition.Rule.THREAD_CIRCLES, f"{text}; use actors.tell")
+        return []
 
 
 running_call: ContextVar[RunningCall | None] = ContextVar("yr_actor_turn", default=None)
+
+
+def current_call() -> RunningCall | None:
+    """hot: return the call that the calling thread belongs to. In an actor's worker, every thread needs one."""
+    running = running_call.get()
+    if running is not None and not running.effects.is_closed:
+        return running
+    if running is not None or _node.is_host:
+        _refuse_thread()
+    return None
+
+
+def _refuse_thread() -> None:
+    text = (
+        f"thread {threading.current_thread().name!r} calls an actor or a task, but belongs to no running method of an"
+        " actor, so a retry could repeat its effect. Wait for the thread in the method that starts it, submit the work"
+        " to a ThreadPoolExecutor, or use actors.tell or a task for work in the background"
+    )
+    if _edition.has(_edition.Rule.ACTOR_THREADS):
+        raise _node.ActorError(_node.USAGE, message=text)
+    _edition.notice(_edition.Rule.ACTOR_THREADS, text)
 
 
 class Reference:
@@ -141,14 +196,15 @@ class Call:
 
     def send(self, key: str | None) -> Reply:
         """Send the call and wait. With a key, the reply to a call that changed something is stored for retries."""
-        running = running_call.get()
-        if running is not None and running.address == self.address:
+        running = current_call()
+        chain = None if running is None else running.waiting_actors(self.address)
+        if chain and chain[-1] == "/".join(self.address):
             advice = f"write self.{self.action}(), or use actors.tell"
             raise _node.ActorError(
                 _node.USAGE, message=f"actor {'/'.join(self.address)} would wait for itself; {advice}"
             )
-        if running is not None and (own := "/".join(self.address)) in running.chain:
-            circle = " -> ".join([*running.chain[running.chain.index(own) :], own])
+        if chain and (own := "/".join(self.address)) in chain:
+            circle = " -> ".join([*chain[chain.index(own) :], own])
             text = (
                 f"actors wait for each other in a circle: {circle}; {self.action} did not run. Use actors.tell for it"
             )
@@ -156,17 +212,17 @@ class Call:
         if not key and _idempotency.is_active():
             key = _idempotency.next_key(self.address, self.action, self.payload and self.payload.plain())
         name, shown = f"{self.address[0]}.{self.action}", (self.address[1], self.payload)
-        response = Reply(*_as_step(name, shown, key, lambda key: (reply := self._request(key), reply.changed)))
+        response = Reply(*_as_step(name, shown, key, lambda key: (reply := self._request(key, chain), reply.changed)))
         if response.changed:
             _idempotency.note_change()
         return response
 
-    def _request(self, key: str | None) -> Reply:
+    def _request(self, key: str | None, chain: list[str] | None) -> Reply:
         body = None if self.payload is None else self.payload.body()
         query = {
             "parent": self.parent,
             "key": key,
-            "callers": (running := running_call.get()) and json.dumps(running.chain),
+            "callers": chain is not None and json.dumps(chain),
         }
         response = _node.actor_request(
             "POST", (*self.address, self.action), body, noted=1, **{k: v for k, v in query.items() if v}
@@ -240,9 +296,10 @@ def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[
     if not isinstance(method, Method):
         _start(method, args, kwargs, how.get("delay"))
         return
-    payload, running = method._payload(args, kwargs), running_call.get()
+    payload, running = method._payload(args, kwargs), current_call()
     system, name = method.address
-    if running is None:
+    addressed = {"system": system, "name": name, "action": method.action, "key": method.key or ""}
+    if running is None or not running.effects.hold({**addressed, "payload": payload._asdict(), **how}):
 
         def send(key: str | None) -> tuple[Any, bool]:
             return _node.actor_request(
@@ -253,9 +310,6 @@ def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[
         if not key and _idempotency.is_active():
             key = _idempotency.next_key("tell", method.address, method.action, payload.plain())
         _as_step(f"tell {system}.{method.action}", (name, payload), key, send)
-    else:
-        addressed = {"system": system, "name": name, "action": method.action, "key": method.key or ""}
-        running.effects.append({**addressed, "payload": payload._asdict(), **how})
 
 
 def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: float | None) -> None:
@@ -264,12 +318,12 @@ def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: floa
     if not isinstance(task, _tasks.Task):
         advice = "write it uncalled, as in tell(account.deposit, 5)"
         raise TypeError(f"{task!r:.60} is no method of an actor, and no task; {advice}")
-    task, running = task.options(delay=delay), running_call.get()
-    if running is None:
-        task.start(*args, **kwargs)
-    else:
+    task, running = task.options(delay=delay), current_call()
+    if running is not None:
         name, request = _tasks.request(task, args, kwargs)
-        running.effects.append({"task": name, "payload": {"data": request}})
+        if running.effects.hold({"task": name, "payload": {"data": request}}):
+            return
+    task.start(*args, **kwargs)
 
 
 def publish(topic: str, value: Any) -> None:
@@ -279,8 +333,8 @@ def publish(topic: str, value: Any) -> None:
     HTTP, a second message with the same key is dropped for 7 days.
     """
     topic = _node.qualified(topic)
-    payload, running = _single(value, "the value"), running_call.get()
-    if running is None:
+    payload, running = _single(value, "the value"), current_call()
+    if running is None or not running.effects.hold({"topic": str(topic), "payload": payload._asdict()}):
 
         def send(key: str | None) -> tuple[Any, bool]:
             return _node.actor_request("POST", (), payload.body(), topic=topic, key=key or ""), True
@@ -289,8 +343,6 @@ def publish(topic: str, value: Any) -> None:
         if _idempotency.is_active():
             key = _idempotency.next_key("publish", str(topic), payload.plain())
         _as_step("publish", (topic, payload), key, send)
-    else:
-        running.effects.append({"topic": str(topic), "payload": payload._asdict()})
 
 
 def address(actor: Any) -> tuple[str, str]:

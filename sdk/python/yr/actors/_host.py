@@ -11,7 +11,7 @@ from typing import Any
 
 from yr import _django, _idempotency, _python_version, _records, _release
 
-from . import _calls, _encoding, _hints
+from . import _calls, _encoding, _hints, _node, _threads
 from ._classes import methods, state_of
 from ._encoding import Encoded
 from ._load import Tolerant, load
@@ -80,11 +80,13 @@ class Host:
 
     def __init__(self, code: bytes, entries: dict[str, str] | None = None) -> None:
         _python_version.check()
+        _threads.install()
         if entries:
             self._classes = {system: _Class(_release.load(entry)) for system, entry in entries.items()}
-            return
-        self._code = pickle.loads(code)  # keeps the subclasses that came with the classes alive
-        self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
+        else:
+            self._code = pickle.loads(code)  # keeps the subclasses that came with the classes alive
+            self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
+        _node.is_host, _idempotency.thread_check = True, _calls.current_call  # the imports above may send requests
 
     def run(
         self,
@@ -104,7 +106,9 @@ class Host:
         ``message`` is the same in all attempts of a stored message or a call with a key. ``callers`` are the actors
         that wait for this call.
         """
-        of, running_call = self._classes[system], _calls.RunningCall((system, name), [*callers, f"{system}/{name}"])
+        of, effects = self._classes[system], _calls.Effects()
+        running_call = _calls.RunningCall((system, name), [*callers, f"{system}/{name}"], effects)
+        _idempotency.in_thread.set(False)  # asgiref copies variables back from its threads, unless they are set here
         token, slotted = _calls.running_call.set(running_call), _records.slotted.set({})
         try:
             _django.renew_connections()
@@ -112,13 +116,14 @@ class Host:
             actor._address, actor.state = running_call.address, loaded.value
             with _idempotency.Scope(message and f"{system}/{name} {message}", RequestKeys().digest) as scope:
                 result = of.call(actor, action, Encoded(payload, payload_notes), single_argument)
-            outcome = {"checkpoint": actor._checkpoint, "effects": running_call.effects, "changed": scope.changed}
+            outcome = {"checkpoint": actor._checkpoint, "effects": effects.held, "changed": scope.changed}
             return {**of.encode(action, result, actor, loaded), **outcome}
         except _Failure as e:
             code, text = e.args
         except (Exception, SystemExit) as e:
             code, text = USER_EXCEPTION, f"{action} raised {type(e).__name__}: {e}\n\n{traceback.format_exc()}"
         finally:
+            effects.close()
             _calls.running_call.reset(token)
             _records.slotted.reset(slotted)
             _django.renew_connections()

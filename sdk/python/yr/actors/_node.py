@@ -27,6 +27,7 @@ _TIMEOUT = 3600.0  # seconds; the node bounds every wait itself, unless it hangs
 _THREADS = 256  # awaited calls that a process has under way; more wait
 _thread_state = threading.local()
 local: Any = None  # replaces the node under yr.testing
+is_host = False  # this process is a worker that runs actors
 
 
 class ActorError(YRRuntimeError):

@@ -15,9 +15,10 @@ from typing import Any
 
 import msgpack
 
+from yr import _idempotency
 from yr._core.backoff import exponential
 from yr._tasks import client
-from yr.actors import _classes, _host, _node
+from yr.actors import _calls, _classes, _host, _node, _threads
 from yr.actors._encoding import Encoded
 from yr.exception import YRError
 
@@ -35,6 +36,8 @@ class _Host(_host.Host):
 
     def __init__(self) -> None:
         self._classes = {}
+        _threads.install()
+        _idempotency.thread_check = _calls.current_call
 
 
 @dataclasses.dataclass

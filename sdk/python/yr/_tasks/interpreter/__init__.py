@@ -49,11 +49,11 @@ def install(find_caller: Callable[[], Any], on_callback: Callable[[contextvars.C
     check_version()
     for name, owners in _OWNERS.items():
         for owner in owners:
-            _patch(owner, name.partition(".")[2], _hooks[name], find_caller)
+            patch(owner, name.partition(".")[2], _hooks[name], find_caller)
     for loop_class in _uvloop_classes():
         for name in ("create_task", "run_in_executor"):
-            _patch(loop_class, name, _hooks[f"loop.{name}"], find_caller)
-        _patch(loop_class, "call_later", _call_later, find_caller)
+            patch(loop_class, name, _hooks[f"loop.{name}"], find_caller)
+        patch(loop_class, "call_later", _call_later, find_caller)
     for loop_class in (asyncio.BaseEventLoop, *_uvloop_classes()):
         for name in ("call_soon", "call_soon_threadsafe"):
             _observe(loop_class, name, on_callback)
@@ -79,7 +79,8 @@ def _call_later(
     return _hooks["loop.call_at"](caller, call_at, loop, loop.time() + delay, callback, *args, **options)
 
 
-def _patch(owner: Any, name: str, hook: Callable[..., Any], find_caller: Callable[[], Any]) -> None:
+def patch(owner: Any, name: str, hook: Callable[..., Any], find_caller: Callable[[], Any]) -> None:
+    """Replace one function, as ``install`` does. Actors also use this, for the threads of their methods."""
     original = getattr(owner, name)
 
     @functools.wraps(original)
@@ -132,6 +133,19 @@ def default_executor(loop: Any, detach: bool = False) -> Any:
 def target_of(thread: threading.Thread) -> Any:
     """Return the function that a thread will run, or else the thread."""
     return getattr(thread, "_target", None) or thread
+
+
+def wrap_run(thread: Any, wrapper: Callable[[Callable[[], None]], None]) -> None:
+    """Have a thread that has not started call ``wrapper(run)``. It has the attribute ``run`` until it ends."""
+    run = thread.run
+
+    def wrapped() -> None:
+        try:
+            wrapper(run)
+        finally:
+            vars(thread).pop("run", None)
+
+    thread.run = wrapped
 
 
 def is_closing(loop: Any) -> bool:

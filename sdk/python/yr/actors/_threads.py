@@ -1,0 +1,91 @@
+"""Makes the threads, jobs and callbacks that an actor's method starts part of its call.
+
+They get only the context variables of that call. The user's own variables stay with their thread, as without yr.
+"""
+
+from __future__ import annotations
+
+import functools
+import threading
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import ContextVar
+from multiprocessing.pool import ThreadPool
+from typing import Any, Callable
+
+from yr import _idempotency, _records
+from yr._tasks import interpreter
+
+from ._calls import RunningCall, running_call
+
+_SDK_THREADS = ("yr-", "batch of ")  # these serve all calls of the process
+
+# The methods of ThreadPool, and the positions of their arguments that the pool calls.
+_POOL_METHODS = {
+    **{name: {"func": 0} for name in ("apply", "map", "starmap", "imap", "imap_unordered")},
+    **{f"{name}_async": {"func": 0, "callback": 3, "error_callback": 4} for name in ("apply", "map", "starmap")},
+}
+_BLOCKING_METHODS = ("apply", "map", "starmap")
+
+
+@functools.cache
+def install() -> None:
+    """Patch this process. Code outside of methods calls the original functions."""
+    interpreter.patch(threading.Thread, "start", _start, running_call.get)
+    interpreter.patch(ThreadPoolExecutor, "__enter__", _enter, running_call.get)
+    interpreter.patch(ThreadPoolExecutor, "submit", _submit, running_call.get)
+    interpreter.patch(Future, "add_done_callback", _add_done_callback, running_call.get)
+    for name in _POOL_METHODS:
+        interpreter.patch(ThreadPool, name, functools.partial(_submit_to_thread_pool, name), running_call.get)
+
+
+def _bind(call: RunningCall, function: Callable[..., Any], is_awaited: bool = False) -> Callable[..., Any]:
+    """Return a function that is part of a call in any thread. ``is_awaited``: the calling code will wait for it."""
+    variables: dict[ContextVar[Any], Any] = {
+        running_call: RunningCall(call.address, call.chain, call.effects, is_awaited and call.is_awaited),
+        _idempotency.entered: _idempotency.entered.get(None),
+        _idempotency.in_thread: True,
+        _records.slotted: _records.slotted.get({}),
+    }
+
+    def run(*args: Any, **kwargs: Any) -> Any:
+        tokens = [variable.set(value) for variable, value in variables.items()]
+        try:
+            return function(*args, **kwargs)
+        finally:
+            for token in tokens:
+                token.var.reset(token)
+
+    return run
+
+
+def _start(call: RunningCall, start: Any, thread: threading.Thread) -> None:
+    if not thread.name.startswith(_SDK_THREADS):
+        interpreter.wrap_run(thread, _bind(call, lambda run: run()))
+    start(thread)
+
+
+def _enter(call: RunningCall, enter: Any, pool: ThreadPoolExecutor) -> Any:
+    if call.is_awaited:  # the end of the block waits for all jobs
+        vars(pool)["_yr_awaited_by"] = call.effects
+    return enter(pool)
+
+
+def _submit(call: RunningCall, submit: Any, pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Any:
+    ends_with_loop = pool is interpreter.default_executor(interpreter.running_loop())
+    job = _bind(call, function, ends_with_loop or vars(pool).get("_yr_awaited_by") is call.effects)
+    # A thread that the pool starts now may serve other calls, so it does not belong to this one.
+    return interpreter.without_hooks(submit, pool, functools.partial(job, *args, **kwargs))
+
+
+def _add_done_callback(call: RunningCall, add: Any, future: Future[Any], fn: Any) -> None:
+    add(future, _bind(call, fn))
+
+
+def _submit_to_thread_pool(name: str, call: RunningCall, submit: Any, pool: Any, /, *args: Any, **kwargs: Any) -> Any:
+    positional, is_awaited = list(args), name in _BLOCKING_METHODS
+    for parameter, position in _POOL_METHODS[name].items():
+        if position < len(args) and args[position] is not None:
+            positional[position] = _bind(call, args[position], is_awaited)
+        elif kwargs.get(parameter) is not None:
+            kwargs[parameter] = _bind(call, kwargs[parameter], is_awaited)
+    return submit(pool, *positional, **kwargs)
