@@ -17,7 +17,7 @@ from outcomes import ROOT
 VARIANTS = {"plain": [], "long": ["-tags=long"], "race": ["-race"]}
 CONVERTER = ROOT / "build/test/programs/test2json"  # runs a test binary, and prints the events of `go test -json`
 # Tests get the other programs from harness.Build.
-PROGRAMS = ["cmd/test2json", "./test/worker", "./test/harness/spawner/counter"]
+PROGRAMS = ["cmd/test2json", "./test/worker", "./test/harness/spawner/counter", "./testdata/stored/stall"]
 
 
 def go(*arguments: str) -> str:

@@ -90,13 +90,16 @@ func readDepot(t *testing.T, version string) {
 	require.Contains(t, c.MustYr("nodes"), "127.0.0.1:"+port)
 	c.Command("curl", "-sS", "--noproxy", "*", "--cacert", dir+"/ca.crt", "https://127.0.0.1:8888/health/ready").MustEnd()
 	c.Command(harness.Python(t), program, "read").MustEnd()
-	t.Run("a checkpoint of torch", func(t *testing.T) {
-		tools := filepath.Join(harness.Root(), "build", "tools", "llm")
-		if _, err := os.Stat(tools + "/requirements.txt"); err != nil {
-			t.Skip("needs torch, which `scripts/setup.sh llm` installs")
-		}
-		c.For(t).Command(tools+"/bin/python", program, "read_checkpoint").MustEnd()
-	})
+	t.Run("a checkpoint of torch", func(t *testing.T) { readCheckpoint(t, c) })
+}
+
+// readCheckpoint reads the checkpoint of depot.py.
+func readCheckpoint(t *testing.T, c *harness.Cluster) {
+	tools := filepath.Join(harness.Root(), "build", "tools", "llm")
+	if _, err := os.Stat(tools + "/requirements.txt"); err != nil {
+		t.Skip("needs torch, which `scripts/setup.sh llm` installs")
+	}
+	c.For(t).Command(tools+"/bin/python", filepath.Join(stored, "depot.py"), "read_checkpoint").MustEnd()
 }
 
 // checkOutage decodes the revisions of a node's record in etcd's file, because a running node shows only the last one.

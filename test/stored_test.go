@@ -68,6 +68,10 @@ func TestStoredByReleasedVersions(t *testing.T) {
 				t.Run("journals across releases", func(t *testing.T) { t.Parallel(); readJournals(t, version) })
 				t.Run("a node with TLS and saved keys", func(t *testing.T) { t.Parallel(); readDepot(t, version) })
 			}
+			if _, err := os.Stat(filepath.Join(version, "market.tar.gz")); err == nil { // since 0.5.0
+				t.Run("a cluster of edition 0.5", func(t *testing.T) { t.Parallel(); readMarket(t, version) })
+				t.Run("lasting folders in backups", func(t *testing.T) { t.Parallel(); readLasting(t, version) })
+			}
 		})
 	}
 }

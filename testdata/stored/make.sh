@@ -9,6 +9,8 @@
 # and COMMIT/applications.tar.gz with an application, its secrets, and a machine of a pool.
 # A version that has adapters (0.4.0) also gets the data directories COMMIT/journals.tar.gz and COMMIT/depot.tar.gz, which
 # journals.py and depot.py describe. The first also has a backup, in which the test looks for the new kinds of records.
+# A version that has a keyring (0.5.0) also gets COMMIT/market.tar.gz, a data directory of edition 0.5 that market.py
+# describes, and COMMIT/lasting.tar.gz with its backups: a file, a folder, and a restore that has not been started.
 # Run it on an idle machine: running.gz must be taken within 5 s, and the test fails if its records are incomplete.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -24,6 +26,11 @@ if [ -z "${YR_STORED:-}" ]; then
   git -C "$root" archive --prefix=source/ "$commit" | tar -xC "$YR_STORED"
   (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$(cat VERSION)" -o "$YR_STORED/bin/yr" .)
   for part in multinode containers pebble llm; do "$root/scripts/setup.sh" $part; done
+  if [ -d "$YR_STORED/source/pkg/keyring" ]; then
+    cp -r stall "$YR_STORED/source/testdata/stored"
+    (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -o "$YR_STORED/bin/stall" ./testdata/stored/stall &&
+      scripts/setup.sh java && scripts/java.sh build)
+  fi
   unshare -n -u -m -p --kill-child --mount-proc "$here/make.sh" "$commit"
   exit
 fi
@@ -158,6 +165,7 @@ cat >pebble.json <<END
   "profiles": {"default": {"validityPeriod": 3153600000}}}}
 END
 PEBBLE_VA_ALWAYS_VALID=1 PEBBLE_VA_NOSLEEP=1 "$root/build/tools/bin/pebble" -config pebble.json >&2 &
+pebble=$!
 curl -fsS -o /dev/null --retry 8 --retry-connrefused --cacert certs/ca.crt https://127.0.0.1:22773/roots/0
 rm -rf share/* # the areas of the earlier clusters
 cp "$YR_STORED/source/examples/pools/local.sh" .
@@ -169,3 +177,24 @@ yr start --join 127.0.0.1:22770 --token-file depot/token --log-dir-prefix /srv/a
 "$root/build/tools/llm/bin/python" shop/depot.py write_checkpoint
 stop
 pack depot.tar.gz depot share
+kill "$pebble"
+[ -d "$YR_STORED/source/pkg/keyring" ] || exit 0
+
+cp -r "$root"/.venv/lib/python*/site-packages/{django,asgiref,sqlparse} shop
+mount -t tmpfs none /etc/ssl/certs # a tenant's list of lent paths would name this machine's certificates
+mkdir java classes wheels backups
+cp "$YR_STORED"/source/build/java/yr-*-1.0.0.jar java
+javac --release 8 -cp java/yr-runtime-1.0.0.jar -d classes "$here/stall/Scales.java"
+export PIP_FIND_LINKS=/srv/wheels YR_JAVA_RUNTIME=/srv/java/yr-runtime-1.0.0.jar
+yr start --master --edition 0.5 --tls --log-dir-prefix /srv/sessions -c shop/market.toml -s 'values.data_dir="/srv/market"' \
+  -s values.cpu_num=8000 -s values.memory_num=8192 >&2
+yr start --join 127.0.0.1:22770 --token-file market/token --log-dir-prefix /srv/annex --host 127.0.0.2 \
+  -s 'values.node_id="annex"' -s 'values.data_dir="/srv/annex-of-market"' >&2
+YR_EDITION=0.5 "$python" shop/market.py write
+"$root/build/tools/llm/bin/python" shop/depot.py write_checkpoint
+yr backup /srv/market.backup --log-dir-prefix /srv/sessions >&2
+yr backup /srv/backups/ --log-dir-prefix /srv/sessions >&2
+stop
+yr restore /srv/market.backup --log-dir-prefix /srv/sessions -s 'values.data_dir="/srv/unstarted"' >&2
+pack market.tar.gz --exclude=market/{code,java,tenants/farm/cache} market wheels # without temporary data
+pack lasting.tar.gz market.backup backups unstarted
