@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-SCRIPT = Path(__file__).with_name("apt.sh")
+SCRIPT = Path(__file__).parents[1] / "apt.sh"
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("apt-get"), reason="needs apt-get and root")
 
 
