@@ -141,6 +141,10 @@ class Ledger(actors.Actor):
     def add(self, entry):
         self.state[entry] = self.state.get(entry, 0) + 1
 
+    def next_number(self):
+        self.add("numbers")
+        return self.state["numbers"]
+
     def read(self):
         return self.state
 
@@ -210,6 +214,25 @@ class Clerk(actors.Actor):
         contextvars.Context().run(thread.start)  # like a thread that an import has started
         return self.outcome(), sorted(_edition.met)
 
+    def lend_thread(self, ledger):
+        self.leave_thread(False)
+        outcome_of(lambda: Clerk.named("borrower").fail_after_a_tell(self._address[1], ledger))
+        shared(self._address[1], queue.Queue).put(None)
+
+    def fail_after_a_tell(self, lender, ledger):
+        shared(lender, queue.Queue).put(lambda: cause("tell", ledger))
+        self.outcome()
+        raise ConnectionError
+
+    def number_orders(self, ledger, marker):
+        """Each order gets a number in a thread. The first attempt fails, and the second has the other order."""
+        add, number, is_first = Ledger.named(ledger).add, Ledger.named(ledger).next_number, not Path(marker).exists()
+        for order in "ab" if is_first else "ba":
+            in_own_pool(lambda order=order: add(f"{order}{number()}"))
+        if is_first:
+            Path(marker).touch()
+            raise ConnectionError
+
     def outcomes(self):
         outcomes = shared("outcomes", queue.Queue)
         return [outcomes.get() for _ in range(outcomes.qsize())]
@@ -273,6 +296,21 @@ def test_threads_leave_the_method_the_keys_that_it_had_in_0_5():
             Ledger.named("a").add.options(key=key)("by 0.5.0")
         Clerk.named("a").mixed.options(key="order")("a")
         assert Ledger.named("a").read() == {"by 0.5.0": 2, "equal": 1}
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the work of a thread counts for its starter")
+def test_a_thread_that_reads_a_queue_works_for_the_method_that_fills_it():
+    with yr.testing.Simulator():
+        Clerk.named("lender").lend_thread("a")
+        assert Ledger.named("a").read() == {}
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="equal calls get their results in the order of sending")
+def test_equal_calls_of_threads_keep_their_results_in_a_retry(tmp_path):
+    with yr.testing.Simulator():
+        for _ in range(2):
+            outcome_of(lambda: Clerk.named("a").number_orders.options(key="k")("a", str(tmp_path / "tried")))
+        assert Ledger.named("a").read() == {"numbers": 2, "a1": 1, "b2": 1}
 
 
 def check_circles(name, ways):
