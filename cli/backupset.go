@@ -35,11 +35,12 @@ func backupToFolder(ctx context.Context, c *client.Client, dir string, out *Outp
 	if err != nil {
 		return yr.Wrap("backup", yr.DiskFailed, err)
 	}
-	printBackup(filepath.Join(dir, set.Archive(now)), added.Bytes, added.Index, out)
+	path := filepath.Join(dir, set.Archive(now))
+	printBackup(path, added.Bytes, added.Index, out)
 	if err := set.Prune(ctx); err != nil {
 		out.Warnf("%v", err)
 	}
-	return nil
+	return checkComplete("backup", path, added.Index)
 }
 
 func lockBackups(dir string) (*os.File, error) {
@@ -63,15 +64,30 @@ func lockBackups(dir string) (*os.File, error) {
 // download writes a self-contained backup, and returns its size and its index.
 func download(ctx context.Context, c *client.Client, to io.Writer, local bool) (int64, *backupset.Index, error) {
 	r, w := io.Pipe()
-	found := make(chan *backupset.Index)
+	var index *backupset.Index
+	unread := make(chan error)
 	go func() {
-		index, _ := backupset.FindIndex(r) // the download fails too
+		var err error
+		index, err = backupset.FindIndex(r)
 		_, _ = io.Copy(io.Discard, r)
-		found <- index
+		unread <- err
 	}()
 	n, err := c.Backup(ctx, io.MultiWriter(to, w), local)
 	_ = w.Close()
-	return n, <-found, err
+	if failure := <-unread; err == nil && n > 0 {
+		err = yr.Wrap("read the index of the backup", yr.Communication, failure)
+	}
+	return n, index, err
+}
+
+// checkComplete fails if a backup lacks lasting files. The error's sentence begins with subject.
+func checkComplete(op, subject string, index *backupset.Index) error {
+	if index.Incomplete() == 0 {
+		return nil
+	}
+	return yr.E(op, yr.Unavailable, "%s is incomplete: it lacks the files that the warnings name. "+
+		"`yr restore` accepts it, but keep the last complete backup. For a complete one, %s",
+		subject, backupset.IncompleteAdvice)
 }
 
 func printBackup(path string, bytes int64, index *backupset.Index, out *Output) {

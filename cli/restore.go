@@ -6,6 +6,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -34,6 +35,9 @@ func VerifyBackup(ctx context.Context, path string, out *Output) error {
 		return err
 	}
 	warnOfLasting(c.Lasting, out)
+	if incomplete := checkComplete("verify the backup", path, c.Lasting); incomplete != nil {
+		return errors.Join(out.Value(c, func() { out.Printf("%s", describeBackup(c)) }), incomplete)
+	}
 	return out.Value(c, func() { out.Printf("%s is intact. %s", path, describeBackup(c)) })
 }
 

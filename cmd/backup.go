@@ -17,7 +17,10 @@ func (a *app) backup() *cobra.Command {
 and lasting folders; not what is in memory. The cluster goes on meanwhile. "-" is
 standard output. A file is complete by itself. The backups in a folder share the
 lasting files that have not changed, so copy such a folder as a whole.
-A restore needs the cluster's present token, which is not in the file.`,
+A restore needs the cluster's present token, which is not in the file.
+
+If a lasting file cannot be copied, the backup is incomplete, and the command fails.
+The rest is still written: to FILE.incomplete, or as usual to a folder or to "-".`,
 		Example: `  yr backup /backup/yr-$(date +%F)
   yr backup /backup/
   yr backup verify /backup/yr-2026-11-21`,

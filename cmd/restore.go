@@ -13,7 +13,8 @@ func (a *app) verifyBackup() *cobra.Command {
 		Use:   "verify FILE",
 		Short: "Check that a backup is complete and undamaged",
 		Long: `Check that a backup is complete and undamaged, and show when it was taken.
-It needs no cluster and no token, and writes nothing. "-" is standard input.`,
+It needs no cluster and no token, and writes nothing. "-" is standard input.
+It fails for a backup that lacks lasting files, although yr restore accepts that.`,
 		Example: `  yr backup verify /backup/yr-2026-11-21`,
 		Args:    oneArg("the file that yr backup wrote"),
 		RunE:    func(c *cobra.Command, args []string) error { return cli.VerifyBackup(c.Context(), args[0], a.out) },

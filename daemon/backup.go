@@ -111,10 +111,10 @@ func (b *scheduledBackups) status() (status backup.Status, ok bool) {
 
 func (b *scheduledBackups) findings() []yr.Finding {
 	status, ok := b.status()
-	if ok && status.Failure == nil && len(status.Warnings) > 0 {
+	if ok && status.Failure == nil && status.Incomplete > 0 {
 		return []yr.Finding{{
-			Check: "backups", Problem: status.Incomplete > 0, Found: strings.Join(status.Warnings, "; "),
-			Advice: "the rest of the last scheduled backup is complete",
+			Check: "backups", Problem: true, Found: strings.Join(status.Warnings, "; "),
+			Advice: backupset.IncompleteAdvice,
 		}}
 	}
 	if !ok || status.Failure == nil {
@@ -136,9 +136,10 @@ func (b *scheduledBackups) metrics() ([]*dto.MetricFamily, error) {
 	gauge := func(name, help string, value float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value }))
 	}
-	gauge("yr_backup_age_seconds", "Age of the newest scheduled backup; +Inf if there is none.", status.AgeSeconds)
+	gauge("yr_backup_age_seconds", "Age of the newest complete scheduled backup; +Inf if there is none.",
+		status.AgeSeconds)
 	gauge("yr_backup_interval_seconds", "Configured time between two scheduled backups.", b.schedule.Interval.Seconds())
-	gauge("yr_backup_incomplete_applications", "Applications whose present lasting folders the last scheduled backup lacks.",
+	gauge("yr_backup_incomplete_applications", "Applications of which the last scheduled backup lacks present files.",
 		float64(status.Incomplete))
 	return r.Gather()
 }

@@ -26,6 +26,7 @@ type storedBackup struct {
 	storage backupset.Storage // nil if the node has no schedule
 	name    string            // empty if there is no backup
 	taken   time.Time
+	survey  backupset.Survey
 }
 
 func (cl cluster) newestBackup(ctx context.Context) (b storedBackup, err error) {
@@ -49,6 +50,7 @@ func (cl cluster) newestBackup(ctx context.Context) (b storedBackup, err error) 
 	if len(taken) > 0 {
 		b.taken = taken[len(taken)-1]
 		b.name = set.Archive(b.taken)
+		b.survey, _ = set.Survey(ctx, taken) // an unreadable backup is not complete
 	}
 	return b, err
 }
@@ -81,6 +83,11 @@ func (cl cluster) checkBackups(ctx context.Context, c check) error {
 		c.add(warning, s.Dir+" has no recent backup on this master", fmt.Sprintf("run this command on the leader, %s, which takes them", leader))
 	case isOverdue:
 		c.add(problem, "there is no backup from the last two intervals", "wait for the first one; `yr health` on the leader reports a failure")
+	case b.survey.LastComplete.IsZero():
+		c.add(problem, "no scheduled backup is complete", backupset.IncompleteAdvice)
+	case b.survey.LastComplete.Before(b.taken):
+		c.add(problem, fmt.Sprintf("%s is incomplete, and the last complete backup is %s old",
+			b.name, time.Since(b.survey.LastComplete).Round(time.Second)), backupset.IncompleteAdvice)
 	default:
 		c.ok("%s is %s old", b.name, age.Round(time.Second))
 	}
@@ -123,6 +130,10 @@ func (cl cluster) checkRestore(ctx context.Context, c check) error {
 	}
 	if err := unpackOnTrial(ctx, archive, contents.RecordsBytes); err != nil {
 		return err
+	}
+	if contents.Lasting.Incomplete() > 0 {
+		c.add(problem, strings.Join(contents.Warnings, "; "), backupset.IncompleteAdvice)
+		return nil
 	}
 	if len(contents.Warnings) > 0 {
 		c.add(warning, strings.Join(contents.Warnings, "; "), "start the nodes that have these files, and wait for the next backup")

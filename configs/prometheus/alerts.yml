@@ -97,7 +97,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Master {{ $labels.instance }} has missed a scheduled backup. See `yr doctor` there."
+          summary: "Master {{ $labels.instance }} has no recent complete backup. See `yr doctor` there."
       - alert: YrBackupIncomplete
         expr: yr_backup_incomplete_applications > 0
         for: 15m

@@ -50,7 +50,7 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "Master a has missed a scheduled backup. See `yr doctor` there."}
+            exp_annotations: {summary: "Master a has no recent complete backup. See `yr doctor` there."}
   - interval: 1m
     input_series:
       - {series: 'yr_master_votes{instance="a"}', values: 1x10 0x30}

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"sync"
 	"time"
@@ -23,7 +24,7 @@ const (
 type Schedule struct {
 	Storage  backupset.Storage
 	Interval time.Duration
-	Keep     int // how many backups to retain
+	Keep     int // how many backups to retain; the last complete one stays in any case
 	Leads    func() bool
 	Write    backupset.Write
 	Now      func() time.Time
@@ -32,15 +33,14 @@ type Schedule struct {
 	set backupset.Set // set by Run
 
 	mu      sync.Mutex
-	active  bool            // this master leads, and has listed the storage
-	newest  time.Time       // zero: there is no backup
-	failure error           // of the last attempt
-	lasting backupset.Index // of the last backup that this master took
+	active  bool             // this master leads, and has listed the storage
+	stored  backupset.Survey // as of the last attempt
+	failure error            // of the last attempt
 }
 
 // Status describes the scheduled backups, as the leader knows them.
 type Status struct {
-	AgeSeconds float64  // of the newest backup; +Inf if there is none
+	AgeSeconds float64  // of the newest complete backup; +Inf if there is none
 	Failure    error    // of the last attempt
 	Incomplete int      // how many applications' present files the last backup lacks
 	Warnings   []string // name those applications, and single files
@@ -51,9 +51,11 @@ func (s *Schedule) Status() (status Status, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status = Status{AgeSeconds: math.Inf(1), Failure: s.failure}
-	status.Incomplete, status.Warnings = len(s.lasting.Failures()), s.lasting.Warnings()
-	if !s.newest.IsZero() {
-		status.AgeSeconds = max(0, s.Now().Sub(s.newest).Seconds())
+	if status.Incomplete = s.stored.Newest.Incomplete(); status.Incomplete > 0 {
+		status.Warnings = s.stored.Newest.Warnings()
+	}
+	if !s.stored.LastComplete.IsZero() {
+		status.AgeSeconds = max(0, s.Now().Sub(s.stored.LastComplete).Seconds())
 	}
 	return status, s.active
 }
@@ -67,7 +69,7 @@ func (s *Schedule) Run(ctx context.Context, cluster yr.ClusterID) {
 		switch {
 		case !s.Leads():
 			next = time.Now()
-			s.update(func() { s.active, s.lasting = false, backupset.Index{} })
+			s.update(func() { s.active = false })
 		case !time.Now().Before(next):
 			wait, err := s.attempt(ctx)
 			if err != nil && ctx.Err() == nil {
@@ -103,7 +105,8 @@ func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) 
 	if len(taken) > 0 {
 		newest = taken[len(taken)-1]
 	}
-	s.update(func() { s.active, s.newest = true, newest })
+	stored, unread := s.set.Survey(ctx, taken)
+	s.update(func() { s.active, s.stored = true, stored })
 	if age := now.Sub(newest); age < s.Interval {
 		return s.Interval - age, nil
 	}
@@ -111,12 +114,18 @@ func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) 
 	if err != nil {
 		return 0, err
 	}
-	s.update(func() { s.newest = now })
-	if added.Index != nil {
-		s.update(func() { s.lasting = *added.Index })
+	stored.Newest = added.Index
+	if added.Index.Incomplete() == 0 {
+		stored.LastComplete, unread = now, nil
+	}
+	s.update(func() { s.stored = stored })
+	if unread != nil {
+		return 0, fmt.Errorf("no old backup is removed, because the last complete one is not known: %w", unread)
 	}
 	for _, old := range taken[:max(0, len(taken)+1-s.Keep)] {
-		err = errors.Join(err, s.Storage.Remove(ctx, s.set.Archive(old)))
+		if !old.Equal(stored.LastComplete) {
+			err = errors.Join(err, s.Storage.Remove(ctx, s.set.Archive(old)))
+		}
 	}
 	err = errors.Join(err, s.set.Prune(ctx))
 	return s.Interval - s.Now().Sub(now), err

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"io"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,7 +18,64 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/backupset"
+	"yr/pkg/filetree"
 )
+
+// writeIndex writes a backup with the copies of some applications.
+func writeIndex(ctx context.Context, w io.Writer, copies ...backupset.Application) error {
+	a := &archiveWriter{tar: tar.NewWriter(w), sum: newChecksum()}
+	lasting := func(context.Context, backupset.PutChunk) (backupset.Index, error) {
+		return backupset.Index{Applications: copies}, nil
+	}
+	return errors.Join(a.addText(formatEntry, ""), a.addLasting(ctx, &Source{Lasting: lasting}), a.tar.Close())
+}
+
+func TestIncompleteBackupsNeitherDisplaceNorCountAsTheLastCompleteOne(t *testing.T) {
+	then := time.Unix(1, 0)
+	copies := []backupset.Application{ // only the first is complete
+		{Taken: then},
+		{Failure: "its node is down"},
+		{Taken: then, Failure: "its node is down"},
+		{Taken: then, Copy: filetree.Copy{Warnings: []string{"a file is not copied"}}},
+	}
+	for seed := range uint64(6) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's schedule
+			set, keep := backupset.Set{Storage: backupset.Directory(t.TempDir()), Name: "c"}, 1+random.IntN(3)
+			var all, complete []time.Time
+			for range 12 { // each backup has another leader, which knows only the storage
+				kind := random.IntN(len(copies))
+				if all = append(all, time.Now().UTC()); kind == 0 {
+					complete = all[len(all)-1:]
+				}
+				want := Status{AgeSeconds: math.Inf(1), Incomplete: min(kind, 1)}
+				if complete != nil {
+					want.AgeSeconds = time.Since(complete[0]).Seconds()
+				}
+				for _, leader := range []string{"the one that takes it", "the next one"} {
+					s := &Schedule{
+						Storage: set.Storage, Interval: time.Hour, Keep: keep, Now: time.Now, set: set,
+						Write: func(ctx context.Context, w io.Writer, _ backupset.Base) error {
+							return writeIndex(ctx, w, copies[kind])
+						},
+					}
+					_, err := s.attempt(t.Context())
+					require.NoError(t, err)
+					status, _ := s.Status()
+					require.Len(t, status.Warnings, want.Incomplete, "seed %d, %s", seed, leader)
+					status.Warnings = nil
+					require.Equal(t, want, status, "seed %d, %s", seed, leader)
+				}
+				kept := slices.Concat(complete, all[max(0, len(all)-keep):])
+				slices.SortFunc(kept, time.Time.Compare)
+				stored, err := set.Times(t.Context(), time.Now())
+				require.NoError(t, err)
+				require.Equal(t, slices.Compact(kept), stored, "seed %d", seed)
+				time.Sleep(time.Hour)
+			}
+		})
+	}
+}
 
 func TestScheduleTakesBackupsAndKeepsTheNewest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -29,8 +88,8 @@ func TestScheduleTakesBackupsAndKeepsTheNewest(t *testing.T) {
 		var failures atomic.Int32
 		s := &Schedule{
 			Storage: backupset.Directory(dir), Interval: time.Hour, Keep: 2, Leads: leads.Load, Now: time.Now, Failed: func(error) { failures.Add(1) },
-			Write: func(_ context.Context, w io.Writer, _ backupset.Base) error {
-				if err := tar.NewWriter(w).Close(); err != nil || !broken.Load() {
+			Write: func(ctx context.Context, w io.Writer, _ backupset.Base) error {
+				if err := writeIndex(ctx, w); err != nil || !broken.Load() {
 					return err
 				}
 				return errors.New("no majority")

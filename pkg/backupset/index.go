@@ -28,6 +28,10 @@ const (
 // MaxIndexBytes limits an Index and a Base as JSON.
 const MaxIndexBytes = 256 << 20
 
+// IncompleteAdvice says how to get a complete backup again.
+const IncompleteAdvice = "start the node or correct the file that is named; if the node is lost for good, " +
+	"remove its applications, or move them with `yr apps relocate --no-copy`"
+
 // Index lists the lasting folders of a backup.
 type Index struct {
 	Folder       string        `json:"folder,omitempty"` // has the chunks, beside the archive; empty if the archive has them
@@ -67,6 +71,19 @@ func (x *Index) Find(tenant yr.Tenant, name string) Application {
 		}
 	}
 	return Application{}
+}
+
+// Incomplete returns the number of applications of which the backup lacks any present file. x may be nil.
+func (x *Index) Incomplete() (count int) {
+	if x == nil {
+		return 0
+	}
+	for _, a := range x.Applications {
+		if a.Taken.IsZero() || a.Failure != "" || len(a.Warnings) > 0 {
+			count++
+		}
+	}
+	return count
 }
 
 // Failures has a sentence for each application whose present files the backup lacks.

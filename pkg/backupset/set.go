@@ -59,6 +59,32 @@ func (s Set) Times(ctx context.Context, now time.Time) (taken []time.Time, err e
 	return taken, err
 }
 
+// Survey says how complete the newest backups of a set are.
+type Survey struct {
+	Newest       *Index    // nil if there is no backup, or the newest has no index
+	LastComplete time.Time // zero if no backup is complete
+}
+
+// Survey reads the indexes of the backups that Times has returned, back to the last complete one. The error names the
+// backups that could not be read, and the result is then that of the others.
+func (s Set) Survey(ctx context.Context, taken []time.Time) (found Survey, unread error) {
+	for i, at := range slices.Backward(taken) {
+		x, err := s.index(ctx, s.Archive(at))
+		if err != nil {
+			unread = errors.Join(unread, fmt.Errorf("%s cannot be read: %w", s.Archive(at), err))
+			continue
+		}
+		if i == len(taken)-1 {
+			found.Newest = x
+		}
+		if x != nil && x.Incomplete() == 0 {
+			found.LastComplete = at
+			break
+		}
+	}
+	return found, unread
+}
+
 // Folder returns the name of the folder of chunks.
 func (s Set) Folder() string { return "lasting-" + s.Name }
 

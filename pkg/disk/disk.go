@@ -58,13 +58,18 @@ func Free(path string) (uint64, error) {
 
 // WriteFile makes a private file that appears when it is complete and on disk.
 func WriteFile(path string, write func(io.Writer) error) error {
+	return WriteFileAs(path, func(w io.Writer) (string, error) { return path, write(w) })
+}
+
+// WriteFileAs is like WriteFile, but write returns the file's path, which must be in the same directory as path.
+func WriteFileAs(path string, write func(io.Writer) (string, error)) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	if err := write(f); err != nil {
+	if path, err = write(f); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {

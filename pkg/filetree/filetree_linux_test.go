@@ -129,6 +129,19 @@ func TestAFileThatChangesIsReadAgainOrNamed(t *testing.T) {
 	require.Equal(t, "short", m.run(m.target.Root, "cat", "file"))
 }
 
+func TestAGrowingFileIsExactUnlessItsBeginningChanges(t *testing.T) {
+	for script, warnings := range map[string]int{
+		"echo more >>file": 0,
+		"echo more >>file; stat -c %s file | dd of=file conv=notrunc": 1,
+	} {
+		m := newMirror(t, "truncate -s 1M file")
+		stream := &changing{change: func() { m.run(m.from, "sh", "-c", script) }}
+		require.NoError(t, Send(t.Context(), stream, Source{Root: m.from, Paths: []string{"app"}, AcceptAppends: true}))
+		m.receive(stream)
+		require.Len(t, m.last.Warnings, warnings, script)
+	}
+}
+
 // bank moves money between accounts on distant pages, and appends a byte to ../commits after each commit.
 const bank = `
 import random, sqlite3, sys

@@ -5,6 +5,7 @@ package filetree
 import (
 	"archive/tar"
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -40,6 +41,8 @@ type Source struct {
 	Known   []string // the IDs of the receiver's segments
 	Salt    string   // is part of every ID
 	TempDir string   // holds a copy of one database at a time
+	// AcceptAppends says that the beginning of a file that keeps growing, such as a log, is an exact copy.
+	AcceptAppends bool
 }
 
 type entry struct {
@@ -235,6 +238,7 @@ func (s *sender) sendFile(path string) error {
 		return s.skip(path, err)
 	}
 	defer file.Close()
+	onlyGrew := s.AcceptAppends
 	for range readAttempts {
 		before, err := file.Stat()
 		if err != nil {
@@ -243,20 +247,35 @@ func (s *sender) sendFile(path string) error {
 		if hasDatabaseHeader(file) {
 			return s.sendDatabase(path, file, before)
 		}
-		if err := s.sendContent(path, before, io.NewSectionReader(file, 0, before.Size())); err != nil {
+		sent := sha256.New()
+		content := io.TeeReader(io.NewSectionReader(file, 0, before.Size()), sent)
+		if err := s.sendContent(path, before, content, before.Size()); err != nil {
 			return err
 		}
-		if after, err := file.Stat(); err != nil || stamp(after) == stamp(before) {
+		after, err := file.Stat()
+		if err != nil || stamp(after) == stamp(before) {
 			return err
 		}
+		onlyGrew = onlyGrew && after.Size() > before.Size() && bytes.Equal(s.digest(file, before.Size()), sent.Sum(nil))
 	}
-	s.warnf("%q changed each time that it was read, so its copy may be inconsistent", path)
+	if !onlyGrew {
+		s.warnf("%q changed each time that it was read, so its copy may be inconsistent", path)
+	}
 	return nil
 }
 
-func (s *sender) sendContent(path string, info fs.FileInfo, content *io.SectionReader) error {
+// digest returns the SHA-256 of the first bytes of a file, or nil if they cannot be read.
+func (s *sender) digest(file *os.File, size int64) []byte {
+	sum := sha256.New()
+	if _, err := io.CopyBuffer(sum, io.NewSectionReader(file, 0, size), s.buffer); err != nil {
+		return nil
+	}
+	return sum.Sum(nil)
+}
+
+func (s *sender) sendContent(path string, info fs.FileInfo, content io.Reader, size int64) error {
 	h := header(tar.TypeReg, path, info)
-	h.Size = content.Size()
+	h.Size = size
 	if err := s.archive.WriteHeader(h); err != nil {
 		return err
 	}

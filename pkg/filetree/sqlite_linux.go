@@ -100,7 +100,7 @@ func (s *sender) sendDatabase(path string, database *os.File, info fs.FileInfo) 
 	}
 	for _, suffix := range []string{"", walSuffix, rollbackSuffix} {
 		if part := copied.parts[suffix]; part != nil && err == nil {
-			err = s.sendContent(path+suffix, info, part)
+			err = s.sendContent(path+suffix, info, part, part.Size())
 		}
 	}
 	return err

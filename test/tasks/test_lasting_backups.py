@@ -164,6 +164,41 @@ def test_a_restore_on_an_empty_machine_brings_the_sites_back(machine: Machines, 
     assert new.call() == ["new", 5]
 
 
+def test_an_incomplete_backup_fails_and_replaces_nothing(machine: Machines, top: Path) -> None:
+    file, rest, folder = top / "yr.tar", top / "yr.tar.incomplete", top / "manual"
+    schedule: dict[str, Any] = {"backup.dir": top / "scheduled", "backup.interval_seconds": 1, "backup.keep": 1}
+    a = machine("a").boot(**schedule)
+    b = machine("b").boot(join=a)
+    a.deploy(on="b")
+    a.call()
+    a.yr("backup", file)
+    a.yr("backup", f"{folder}/")
+    complete = file.read_bytes()
+
+    def check_every_destination(reason: str) -> None:
+        said = a.said("backup", file, status=1)
+        assert reason in said and f"{file} is unchanged, and the new backup in {rest} is incomplete" in said
+        assert file.read_bytes() == complete
+        assert reason in a.said("backup", folder, status=1)
+        assert "the backup is incomplete" in a.yr("backup", "-", fails=True)
+        for backup in rest, newest(folder):
+            said = a.said("backup", "verify", backup, status=1)
+            assert reason in said and f"{backup} is incomplete" in said and "intact" not in said
+
+    media = b.files() / "media"
+    media.rename(top / "elsewhere")
+    media.symlink_to(top / "elsewhere")
+    check_every_destination("is a link")
+    b.stop("--no-handover")
+    check_every_destination("node b is down")
+
+    until(lambda: "node b is down" in a.http("/yr/v1/health"))
+    assert "is incomplete, and the last complete backup is" in a.said("doctor", "--production", status=1)
+    a.stop()
+    assert "is intact" in a.yr("backup", "verify", min((top / "scheduled").glob("yr-*.tar")))
+    assert "LACKS the lasting folders" in machine("new").said("restore", rest)
+
+
 def test_a_relocation_loses_no_write_and_fails_no_request(machine: Machines) -> None:
     a = machine("a").boot()
     b = machine("b").boot(join=a)
@@ -244,9 +279,9 @@ def test_scheduled_backups_keep_the_last_copy_of_a_node_that_is_down(machine: Ma
     a = machine("a").boot(**schedule)
     b = machine("b").boot(join=a)
 
-    def await_other_backups() -> None:
+    def await_other_backups(staying: int = 0) -> None:
         old = set(backups.glob("yr-*.tar"))
-        until(lambda: not old & set(backups.glob("yr-*.tar")))
+        until(lambda: len(old & set(backups.glob("yr-*.tar"))) <= staying)
 
     a.deploy(on="b")
     a.call()
@@ -258,16 +293,17 @@ def test_scheduled_backups_keep_the_last_copy_of_a_node_that_is_down(machine: Ma
     b.stop("--no-handover")
     until(lambda: "yr_backup_incomplete_applications 1" in a.http("/metrics"))
     assert "only an OLD copy" in a.http("/yr/v1/health")
-    assert "LACKS the lasting folders of application shop: node b" in a.said("backup", top / "lacking.tar")
-    await_other_backups()
+    assert "LACKS the lasting folders of application shop: node b" in a.said("backup", top / "b.tar", status=1)
+    await_other_backups(staying=1)
     a.stop()
+    assert "is intact" in a.yr("backup", "verify", min(backups.glob("yr-*.tar")))
 
     new = machine("new")
     assert "only an OLD copy" in new.said("restore", newest(backups))
     assert new.boot(token=a).call() == ["new", 2]
 
     twin = machine("twin")  # it has the lost node's name, and not its files
-    assert "LACKS" in twin.said("restore", top / "lacking.tar")
+    assert "LACKS" in twin.said("restore", top / "b.tar.incomplete")
     assert "down until you copy the files" in twin.boot(token=a, node_id="b").log()
     assert "lasting folders are missing" in twin.yr("invoke", "shop/web", fails=True)
     assert "lasting folders are missing" in twin.deploy(status=1)
@@ -287,14 +323,14 @@ def test_a_restore_without_root_keeps_newer_files(machine: Machines, top: Path) 
             del node.env["XDG_CACHE_HOME"]
     a.boot().deploy()
     a.call("os.system('cd media; mkdir closed; touch closed/file hidden; chmod 500 closed; chmod 0 hidden'), order()")
-    assert '"shop/media/hidden" is not copied' in a.said("backup", "--local", top / "yr.tar")
-    new.yr("restore", top / "yr.tar")
+    assert '"shop/media/hidden" is not copied' in a.said("backup", "--local", top / "yr.tar", status=1)
+    new.yr("restore", top / "yr.tar.incomplete")
     assert new.boot(token=a).call() == ["new", 2]
     assert listing(new.files() / "media/closed") == listing(a.files() / "media/closed")
 
     new.stop()
     new.yr("reset-node")
-    new.yr("restore", top / "yr.tar")
+    new.yr("restore", top / "yr.tar.incomplete")
     assert "it keeps the files" in new.boot(token=a, node_id="again").log()
     assert new.call() == ["again", 3]
 
@@ -308,16 +344,22 @@ def test_released_nodes_and_their_backups_are_reported(machine: Machines, top: P
     b.boot(join=old.boot())
     old.deploy(on="b")
     assert old.call() == ["b", 1]
-    old.command = [YR]
-    assert "has no lasting folders" in old.said("backup", top / "old.tar")
-    assert "name a file" in old.yr("backup", top, fails=True)
     port: dict[str, Any] = {"function_master.global_scheduler_port": int(old.bus.rpartition(":")[2])}
+    b.stop("--no-handover")
+    old.yr("backup", top / "lacking.tar")
+    old.command = [YR]
+    assert "is incomplete" in old.yr("backup", "verify", top / "lacking.tar", fails=True)
+    assert "is incomplete" in old.yr("backup", top / "old.tar", fails=True)
     old.stop()
-    old.boot(**port)
-    until(lambda: "cannot copy lasting folders; upgrade it" in old.said("backup", top / "mixed.tar"))
-    assert "0.5" in old.yr("apps", "relocate", "shop", "--to", "old", fails=True)
+    b.boot(join=old.boot(**port))
+    assert "It has the files of application shop" in old.yr("backup", top / "mixed.tar")
+    (b.files() / "media").rename(b.files() / "elsewhere")
+    (b.files() / "media").symlink_to("elsewhere")
+    assert "is a link" in old.said("backup", top / "mixed.tar", status=1)
+    (b.files() / "media").unlink()
+    (b.files() / "elsewhere").rename(b.files() / "media")
 
-    assert "has no lasting folders" in new.said("restore", top / "old.tar")
+    assert "LACKS the lasting folders" in new.said("restore", top / "lacking.tar")
     assert "yr apps relocate shop --to new --no-copy" in new.boot(token=old).log()
     shutil.copytree(b.files(), new.files())
     new.yr("apps", "relocate", "shop", "--to", "new", "--no-copy")

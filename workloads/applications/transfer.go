@@ -87,6 +87,7 @@ func (f *Folders) send(ctx context.Context, id ID, req *sendRequest) error {
 		return err
 	})
 	source := filetree.Source{Root: parent, Paths: req.Paths, Known: req.Known, Salt: req.Salt, TempDir: f.DataDir}
+	source.AcceptAppends = req.Staging == "" // a relocation must not lose the end of a file
 	if err := filetree.Send(ctx, to, source); err != nil {
 		return err
 	}
