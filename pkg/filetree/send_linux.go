@@ -46,8 +46,9 @@ type Source struct {
 }
 
 type entry struct {
-	path string
-	info fs.FileInfo
+	path   string
+	info   fs.FileInfo
+	digest []byte // nil if the file's times show every write
 }
 
 type sender struct {
@@ -57,6 +58,8 @@ type sender struct {
 	archive  *tar.Writer
 	buffer   []byte
 	warnings []string
+
+	reliableTimes map[uint64]bool // the devices for which timesShowWrites
 
 	// The segment that is being collected.
 	entries  []entry
@@ -69,7 +72,7 @@ type sender struct {
 func Send(ctx context.Context, w io.Writer, from Source) error {
 	s := &sender{Source: from, ctx: ctx, out: frameWriter{bufio.NewWriterSize(w, bufferBytes)}}
 	s.archive, s.buffer = tar.NewWriter(s.out), make([]byte, bufferBytes)
-	s.Known = slices.Sorted(slices.Values(s.Known))
+	s.Known, s.reliableTimes = slices.Sorted(slices.Values(s.Known)), map[uint64]bool{}
 	for _, path := range s.Paths {
 		if target, err := s.Root.Readlink(path); err == nil {
 			s.warnf("%q is a link, and the files at its target %q are not copied", path, target)
@@ -127,7 +130,8 @@ func (s *sender) visit(path string, mayHaveJournal bool) error {
 		return s.skip(path, err)
 	}
 	s.addStamp(path, info)
-	s.entries = append(s.entries, entry{path, info})
+	digest := s.digestIfNeeded(path, info)
+	s.entries, s.stamps = append(s.entries, entry{path, info, digest}), append(s.stamps, digest...)
 	weight := info.Size() + pathBytes
 	s.bytes += weight
 	if s.bytes >= maxSegmentBytes || int64(crc32.ChecksumIEEE([]byte(path))%segmentBytes) < weight {
@@ -184,7 +188,7 @@ func (s *sender) addStamp(path string, info fs.FileInfo) {
 
 func (s *sender) endSegment() error {
 	defer func() { s.entries, s.bytes, s.stamps, s.unstable = nil, 0, nil, false }()
-	id := fmt.Sprintf("%.16x", sha256.Sum256(append(s.stamps, s.Salt...)))
+	id := fmt.Sprintf("%.16x", sha256.Sum256(append(s.stamps, s.Salt+idVersion...)))
 	if _, known := slices.BinarySearch(s.Known, id); known {
 		return s.out.frame(unchangedFrame, []byte(id))
 	}
@@ -221,7 +225,7 @@ func (s *sender) sendEntry(e entry) (err error) {
 		}
 		return s.archive.WriteHeader(h)
 	case 0:
-		return s.sendFile(e.path)
+		return s.sendFile(e.path, e.digest)
 	}
 	return nil
 }
@@ -232,7 +236,8 @@ func (s *sender) open(path string) (*os.File, error) {
 }
 
 // sendFile sends a file again if it has changed meanwhile. The receiver keeps the last version.
-func (s *sender) sendFile(path string) error {
+// lastRead is the digest of an entry.
+func (s *sender) sendFile(path string, lastRead []byte) error {
 	file, err := s.open(path)
 	if err != nil {
 		return s.skip(path, err)
@@ -244,6 +249,9 @@ func (s *sender) sendFile(path string) error {
 		if err != nil {
 			return err
 		}
+		if writeBack(file) != nil {
+			s.unstable = true
+		}
 		if hasDatabaseHeader(file) {
 			return s.sendDatabase(path, file, before)
 		}
@@ -253,8 +261,13 @@ func (s *sender) sendFile(path string) error {
 			return err
 		}
 		after, err := file.Stat()
-		if err != nil || stamp(after) == stamp(before) {
+		isSameAsLastRead := lastRead == nil || bytes.Equal(lastRead, sent.Sum(nil))
+		if err != nil || stamp(after) == stamp(before) && isSameAsLastRead {
 			return err
+		}
+		s.unstable = true
+		if lastRead != nil {
+			lastRead = sent.Sum(nil)
 		}
 		onlyGrew = onlyGrew && after.Size() > before.Size() && bytes.Equal(s.digest(file, before.Size()), sent.Sum(nil))
 	}

@@ -1,7 +1,8 @@
 // Package filetree copies a tree of files that programs are writing, with a consistent state of each SQLite database.
 //
 // A copy is a series of segments, and a segment is a tar archive of neighboring files. Its ID is a digest of the files'
-// names, inodes and times. The sender neither reads nor sends a segment whose ID the receiver knows.
+// names, inodes and times. The sender does not send a segment whose ID the receiver knows, and on most file systems
+// does not read it either.
 package filetree
 
 import (
