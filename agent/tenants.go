@@ -18,6 +18,9 @@ func (a *Agent) Running() []quota.Worker { return a.router.Running() }
 // EvictWorker implements quota.Node.
 func (a *Agent) EvictWorker(id yr.ID, why string) { a.router.EvictWorker(id, why) }
 
+// EndTenant is documented at route.Router.
+func (a *Agent) EndTenant(tenant yr.Tenant) { a.router.EndTenant(tenant) }
+
 // TenantOf returns the tenant of something that this node has, or of a worker or instance that ran here; empty if it is unknown.
 func (a *Agent) TenantOf(id yr.ID) yr.Tenant {
 	return cmp.Or(a.router.TenantOf(id), a.launched.tenantOf(id.String()))

@@ -152,7 +152,7 @@ func RemoveTenant(ctx context.Context, c *client.Client, tenant yr.Tenant, out *
 		return err
 	}
 	for _, node := range done.Skipped {
-		out.Warnf("node %s is down, and may still have files of the tenant; repeat the removal if it returns", node)
+		out.Warnf("node %s is down; it deletes its files of the tenant when it returns with yr 0.6 or later", node)
 	}
 	return out.Value(done, func() { out.Printf("tenant %s is removed\n", tenant) })
 }

@@ -97,6 +97,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 			logf("the leader hears of this node again")
 			d.whenReady(func(a *agent.Agent) { a.Regained(wasUnreachable) })
 		},
+		BeforeRejoin: d.removals.catchUp,
 		OnJoined: func(incarnation uint64) {
 			logf("this node was given up and has joined again")
 			d.whenReady(func(a *agent.Agent) { a.Reborn(incarnation) })

@@ -87,6 +87,7 @@ type Daemon struct {
 	binder     binder
 
 	tenantSockets tenantSockets
+	removals      tenantRemovals
 
 	keyring     *keyring.Keyring
 	credentials *keyring.Service // nil: this node has no key of its own
@@ -167,6 +168,7 @@ func New(o Options) *Daemon {
 	d.clock = &clustertime.Clock{Wall: o.Host.WallClock, Uptime: o.Host.Uptime}
 	d.membership = membershipFile{plan: o.Plan}
 	d.edition.d = d
+	d.removals = newTenantRemovals(d)
 	d.waiting = startWait{plan: o.Plan, notify: o.Notify}
 	d.binder = binder{plan: o.Plan, child: d.child, warn: d.warn, onClose: func(c closer) { d.closers = append(d.closers, c) }}
 	return d
@@ -276,6 +278,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := d.removals.open(ctx, tenants.registry); err != nil { // before anything reads a tenant's files
+		return err
+	}
 	d.quotas = tenants.quotas
 	d.shares = &share.Shares{Quotas: d.quotas, ByDefault: d.edition.applies(edition.TenantShares)}
 	d.runBudget(tenants.quotas)
@@ -350,6 +355,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		if err := d.open(ctx, "quotas", tenants.quotas); err != nil {
 			return err
 		}
+	}
+	if err := d.removals.afterCrash(ctx); err != nil {
+		return err
 	}
 	d.owner = d.newOwner()
 	d.sandboxes = d.newSandboxes(logs, launcher)
@@ -462,6 +470,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	d.removals.noteCluster()
 	if d.elected != nil {
 		if err := d.open(ctx, "presence", d.elected.seen); err != nil {
 			return err

@@ -1,29 +1,150 @@
 package daemon
 
-// This node's part of `yr tenants remove`.
+// What this node has of a tenant, and how that is deleted. tenantremovals.go decides when.
 
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
 
+	"yr/pkg/datadir"
+	"yr/pkg/disk"
+	"yr/pkg/quota"
+	"yr/pkg/retry"
 	"yr/pkg/session"
 	"yr/pkg/yr"
+	"yr/stream/journal"
 )
 
-// removeTenantFiles ends the leftover processes of a tenant, and deletes its copies of code, environments, shared and
-// lasting folders, home and workers' logs. The tenant's workers must have ended. It can be repeated after a failure.
-func (d *Daemon) removeTenantFiles(ctx context.Context, tenant yr.Tenant) error {
-	op := "remove the files of tenant " + string(tenant)
-	if tenant == "" || tenant == yr.DefaultTenant {
-		return yr.E(op, yr.ParamInvalid, "they are the node's own; name another tenant")
+const endWorkTimeout = time.Minute
+
+// removalMarks is in a YR_APPS_DIR, which nodes may share. It has an empty file for each removal that was applied there.
+const removalMarks = "+removed"
+
+// tenantFiles are the files that one removal deletes on this node.
+type tenantFiles struct {
+	d       *Daemon
+	tenant  yr.Tenant
+	removed time.Time
+	streams []string // the directories of its durable streams; set only while no journal is open
+}
+
+func (d *Daemon) streamDirs() (map[yr.Tenant][]string, error) {
+	return journal.Directories(filepath.Join(d.plan.Settings.DataDir, datadir.StreamsDir))
+}
+
+func (f tenantFiles) hasWorkers() bool { return f.d.launcher != nil && f.d.plan.Settings.Data == nil }
+
+// markFile returns "" if the lasting folders are this node's own.
+func (f tenantFiles) markFile() string {
+	dir := f.d.plan.Settings.WorkerEnv["YR_APPS_DIR"]
+	if dir == "" || !f.hasWorkers() {
+		return ""
 	}
-	if d.launcher == nil {
+	return filepath.Join(dir, removalMarks, fmt.Sprint(f.tenant, "+", f.removed.UnixNano()))
+}
+
+// isMarked reports whether a node has deleted the shared lasting folders already. Those that exist are a later tenant's.
+func (f tenantFiles) isMarked() (bool, error) {
+	_, err := os.Lstat(f.markFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (f tenantFiles) mark() error {
+	path := f.markFile()
+	if path == "" {
 		return nil
+	}
+	dir := filepath.Dir(path)
+	return errors.Join(disk.MakeDir(dir), os.WriteFile(path, nil, 0o600), disk.SyncDir(dir))
+}
+
+// changedAfter returns a file of the tenant that has changed after a time, or "". It leaves out caches.
+func (f tenantFiles) changedAfter(since time.Time) (found string) {
+	dirs := f.streams
+	if l := f.d.launcher; f.hasWorkers() {
+		dirs = slices.Concat(dirs, l.PrivateDirs(f.tenant), l.Layers().DirsOf(f.tenant))
+		if marked, _ := f.isMarked(); !marked { // remove reports the error
+			dirs = append(dirs, l.TenantDir(f.tenant))
+		}
+	}
+	for _, dir := range dirs {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+			var st syscall.Stat_t
+			if found == "" && syscall.Lstat(path, &st) == nil && time.Unix(st.Ctim.Unix()).After(since) {
+				found = path
+			}
+			if found != "" {
+				return fs.SkipAll
+			}
+			return nil
+		})
+	}
+	return found
+}
+
+// endWork ends the instances and streams of a tenant that is suspended on this node. It returns when they and the
+// tenant's workers are gone.
+func (f tenantFiles) endWork(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, endWorkTimeout)
+	defer cancel()
+	for {
+		f.d.agent.EndTenant(f.tenant)
+		streams, err := f.d.streamDirs()
+		runs := slices.ContainsFunc(f.d.agent.Running(), func(w quota.Worker) bool { return w.Tenant == f.tenant })
+		if err == nil && !runs && len(streams[f.tenant]) == 0 {
+			return nil
+		}
+		if !retry.Sleep(ctx, 100*time.Millisecond) {
+			return errors.Join(errors.New("its workers or streams have not ended"), err)
+		}
+	}
+}
+
+// closeConnections ends the sessions that the node's workloads have for the tenant, and deletes its sockets.
+func (f tenantFiles) closeConnections() error {
+	select {
+	case <-f.d.gatewayOpen: // the list of clients is complete
+		for _, clients := range f.d.clients {
+			clients.CloseTenant(f.tenant)
+		}
+	default:
+	}
+	return f.d.tenantSockets.remove(f.tenant)
+}
+
+// remove ends the leftover processes of the tenant, and deletes its copies of code, environments, shared and lasting
+// folders, home, disks of sandboxes and workers' logs. Its workers must have ended. It can be repeated after a failure.
+func (f tenantFiles) remove(ctx context.Context) error {
+	d := f.d
+	marked, err := f.isMarked()
+	if err != nil {
+		return err
+	}
+	err = f.closeConnections()
+	for _, dir := range f.streams {
+		err = errors.Join(err, journal.RemoveDirectory(dir))
+	}
+	if !f.hasWorkers() {
+		return err
 	}
 	logs := []string{d.plan.Dir.Logs()}
 	for _, dir := range d.earlierSessions() {
 		logs = append(logs, session.Dir{Path: dir}.Logs())
 	}
-	err := d.launcher.RemoveTenant(ctx, tenant, logs)
-	return yr.Wrap(op, yr.DiskFailed, errors.Join(err, d.packages.RemoveCopies(tenant)))
+	err = errors.Join(err, d.launcher.RemoveTenant(ctx, f.tenant, logs, marked),
+		d.launcher.Layers().RemoveTenant(f.tenant), d.packages.RemoveCopies(f.tenant))
+	if err != nil {
+		return err
+	}
+	return f.mark()
 }

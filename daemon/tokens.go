@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 
 	"yr/gateway"
 	tenantsapi "yr/gateway/tenants"
@@ -34,7 +33,10 @@ func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenan
 	if err := d.open(ctx, "tokens", t.tokens); err != nil {
 		return t, err
 	}
-	t.registry = tenants.New(d.records, t.quotas.Apply)
+	t.registry = tenants.New(d.records, func(all map[yr.Tenant]tenants.Record) {
+		t.quotas.Apply(all)
+		d.removals.checkSoon()
+	})
 	if err := d.open(ctx, "tenants", t.registry); err != nil {
 		return t, err
 	}
@@ -42,13 +44,7 @@ func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenan
 }
 
 func (d *Daemon) tenantsNode() tenantsapi.Node {
-	removeFiles := func(ctx context.Context, tenant yr.Tenant) error {
-		for _, clients := range d.clients {
-			clients.CloseTenant(tenant)
-		}
-		return errors.Join(d.removeTenantFiles(ctx, tenant), d.tenantSockets.remove(tenant))
-	}
-	return tenantsapi.Node{Quotas: d.quotas, RequireRelease: d.client.Require, RemoveFiles: removeFiles}
+	return tenantsapi.Node{Quotas: d.quotas, RequireRelease: d.client.Require, RemoveFiles: d.removals.takePart}
 }
 
 // newClients returns the sessions of a workload. A tenant's session ends when the tenant is removed.

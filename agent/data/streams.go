@@ -54,6 +54,11 @@ func (d *System[W]) DeleteStream(ctx context.Context, tenant yr.Tenant, name str
 	})
 }
 
+// DiscardStreams deletes this node's streams of a removed tenant, even open ones.
+func (d *System[W]) DiscardStreams(tenant yr.Tenant) {
+	d.withLock(func() { d.streams.DiscardTenant(tenant) })
+}
+
 // DeleteSubscription deletes a subscription of a stream on any node. It must have no consumer.
 func (d *System[W]) DeleteSubscription(ctx context.Context, tenant yr.Tenant, name, subscription string) error {
 	return d.awaitStreams(ctx, "delete subscription "+subscription, func(done func(error)) {

@@ -34,6 +34,17 @@ func (t *Table) EndExpendable() {
 	t.terminate("the node that created it was unreachable", func(in *Instance) bool { return workers.Expendable(in.options) })
 }
 
+// EndTenant ends the instances of a tenant that was removed while this node was dead. Those with a record are no longer
+// this node's, and a later tenant may have their names.
+func (t *Table) EndTenant(tenant yr.Tenant) {
+	for _, in := range t.instances {
+		if in.job.Tenant == tenant && in.record != nil {
+			in.yieldToSuccessor()
+		}
+	}
+	t.terminate("its tenant was removed", func(in *Instance) bool { return in.job.Tenant == tenant })
+}
+
 // continuesFor reports whether a session is a peer that will find the instance at its next home, once this node has
 // shut down. That peer is not told of the end.
 func (in *Instance) continuesFor(s *calls.Caller) bool {

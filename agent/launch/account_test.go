@@ -97,7 +97,7 @@ print(subprocess.Popen(["sleep", "600"], start_new_session=True).pid, os.environ
 			kept, keptRuns, keptTmp := run("shop")
 			for range 2 { // the name can be used again
 				id, isRunning, tmp := run("lab")
-				require.NoError(t, f.l.RemoveTenant(t.Context(), "lab", []string{f.l.opt.LogDir}))
+				require.NoError(t, f.l.RemoveTenant(t.Context(), "lab", []string{f.l.opt.LogDir}, false))
 				require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, _ fs.DirEntry, err error) error {
 					require.NotRegexp(t, `\blab\b|`+id.String(), path)
 					return err
@@ -122,7 +122,7 @@ func TestTheUserIsSharedWhileATenantHasALandlockAccount(t *testing.T) {
 				_, err := f.l.account("lab")
 				require.NoError(t, err)
 				require.Equal(t, method == protect.Landlock, f.l.SharesUserWithTenants())
-				require.NoError(t, f.l.RemoveTenant(t.Context(), "lab", nil))
+				require.NoError(t, f.l.RemoveTenant(t.Context(), "lab", nil, false))
 			}
 		})
 	}

@@ -228,9 +228,15 @@ func (l *Launcher) closeAccounts() {
 	}
 }
 
+// PrivateDirs returns the folders in which a tenant's workers keep data, apart from its lasting folders.
+func (l *Launcher) PrivateDirs(tenant yr.Tenant) []string {
+	f := l.foldersOf(tenant)
+	return []string{f.home, f.shared}
+}
+
 // RemoveTenant ends what is left of a tenant's processes, and deletes its folders and its logs in logDirs. The tenant
-// must get no new workers meanwhile.
-func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs []string) error {
+// must get no new workers meanwhile. Its claim to a user ID stays, because the IDs of other tenants depend on it.
+func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs []string, keepLasting bool) (err error) {
 	if !l.mayHaveAccount(tenant) {
 		return nil
 	}
@@ -238,14 +244,19 @@ func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs [
 		l.endIdleProcesses(stored.(*account))
 		stored.(*account).view.Load().Close()
 	}
-	user, err := l.userOf(tenant)
-	if err == nil {
-		err = user.EndProcesses(ctx)
-	}
-	if err != nil {
-		return err
-	}
 	f := l.foldersOf(tenant)
+	if _, absent := os.Lstat(f.account); absent == nil { // a tenant that has never run here needs no user ID
+		user, err := l.userOf(tenant)
+		if err == nil {
+			err = user.EndProcesses(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if keepLasting {
+		f.lasting = ""
+	}
 	tmp, _ := os.Readlink(filepath.Join(f.account, tmpLink))
 	l.dirs.forgetTenant(tenant)
 	defer l.homes.invalidate()

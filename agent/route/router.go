@@ -325,6 +325,12 @@ func (r *Router) SetYielder(id yr.ID, yield func()) {
 // EvictWorker implements quota.Node.
 func (r *Router) EvictWorker(id yr.ID, why string) { r.loop.Do(func() { r.capacity.Evict(id, why) }) }
 
+// EndTenant ends the instances and the streams that this node has of a removed tenant.
+func (r *Router) EndTenant(tenant yr.Tenant) {
+	r.loop.Do(func() { r.instances.EndTenant(tenant) })
+	r.data.DiscardStreams(tenant)
+}
+
 // Revive takes over the instance or the resource group of an encoded record.
 func (r *Router) Revive(encoded []byte) error {
 	record := &wirepb.KeptInstance{}

@@ -165,3 +165,18 @@ func (n *Node) applyVerdict(k stream.Key, v verdict) {
 	})
 	n.wake()
 }
+
+// DiscardTenant deletes this node's streams of a tenant that was removed while the node was down.
+func (n *Node) DiscardTenant(tenant yr.Tenant) {
+	for _, k := range n.Keys() {
+		if k.Tenant != tenant || !n.Has(k) {
+			continue
+		}
+		isDurable := n.IsDurable(k)
+		n.Lose(k, yr.E("stream "+k.Name, yr.StreamWorkerLost, "its tenant was removed"))
+		if isDurable {
+			n.journal.Remove(k)
+		}
+	}
+	n.wake()
+}

@@ -36,5 +36,5 @@ type TenantChange struct {
 // TenantRemoval is the result of removing a tenant.
 type TenantRemoval struct {
 	Name    yr.Tenant `json:"name"`
-	Skipped []yr.Node `json:"skipped,omitempty"` // nodes that are down, and whose disks may still have its files
+	Skipped []yr.Node `json:"skipped,omitempty"` // nodes that are down; they delete its files when they return
 }

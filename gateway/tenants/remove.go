@@ -107,8 +107,12 @@ func errSilent(nodes []httpapi.Unreachable) error {
 	return yr.E("ask the nodes", yr.Unavailable, "node %q does not respond (%s); wait for it, or give it up", nodes[0].Node, nodes[0].Reason)
 }
 
-// files has every node that runs delete the tenant's files.
+// files has every node that runs delete the tenant's files. This node goes first, because that records the removal for
+// the nodes that the list lacks.
 func (r *removal) files(ctx context.Context) error {
+	if err := r.RemoveFiles(ctx, r.tenant); err != nil {
+		return err
+	}
 	all, err := r.api.Nodes(ctx)
 	others, silent := r.Fan.Others(ctx)
 	r.skipped = nil
@@ -128,7 +132,7 @@ func (r *removal) files(ctx context.Context) error {
 			return response.Body.Close()
 		})
 	}
-	return cmp.Or(r.RemoveFiles(ctx, r.tenant), deletions.Wait(), err, errSilent(silent))
+	return cmp.Or(deletions.Wait(), err, errSilent(silent))
 }
 
 func (h *Handler) removeOwnFiles(r *http.Request) (any, error) {

@@ -44,6 +44,9 @@ type Options struct {
 	// OnRejoined: the leader has not declared this incarnation dead. If it has declared it unreachable, what can
 	// restart may run on other nodes by now.
 	OnRejoined func(wasUnreachable bool)
+	// BeforeRejoin: this node was declared dead, and is about to register anew. After an error it stays dead, and tries
+	// again. It may run while another of these functions does.
+	BeforeRejoin func(context.Context) error
 	// OnJoined: this node was declared dead and has registered anew. Not called for Open.
 	OnJoined func(incarnation uint64)
 	// OnRefused: this node cannot register again while its processes run. The client tries no more.

@@ -272,12 +272,15 @@ func (c *Client) due(ctx context.Context, asked time.Time) bool {
 func (c *Client) regain(ctx context.Context, fenced bool, outages uint64) (acked time.Time) {
 	for {
 		next := time.Now().Add(master.ReportEvery)
-		try, cancel := context.WithTimeout(ctx, master.LostAfter)
 		var err error
-		if fenced {
-			acked, err = c.register(try)
-		} else {
+		if fenced && c.options.BeforeRejoin != nil {
+			err = c.options.BeforeRejoin(ctx)
+		}
+		try, cancel := context.WithTimeout(ctx, master.LostAfter)
+		if !fenced {
 			acked, err = c.report(try)
+		} else if err == nil {
+			acked, err = c.register(try)
 		}
 		cancel()
 		switch {

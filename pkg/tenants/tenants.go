@@ -36,8 +36,12 @@ type Registry struct {
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 
+	applying      sync.Mutex           // orders the changes of all, and guards the next two fields
+	stored        map[yr.Tenant]Record // as the masters have them; nil before the first read
+	suspendedHere yr.Tenant
+
 	mu    sync.Mutex
-	all   map[yr.Tenant]Record // replaced, never changed; nil before the first read
+	all   map[yr.Tenant]Record // replaced, never changed
 	lives map[yr.Tenant]life
 }
 
@@ -68,24 +72,43 @@ func (r *Registry) Close(context.Context) error {
 }
 
 func (r *Registry) apply(events []durable.Event, replaceAll bool) {
-	all := map[yr.Tenant]Record{}
-	if !replaceAll {
-		maps.Copy(all, r.All())
+	r.applying.Lock()
+	defer r.applying.Unlock()
+	if r.stored == nil {
+		defer close(r.loaded)
+	}
+	if r.stored == nil || replaceAll {
+		r.stored = map[yr.Tenant]Record{}
 	}
 	for _, e := range events {
 		var record Record
 		if tenant := yr.Tenant(strings.TrimPrefix(e.Key, prefix)); e.Deleted {
-			delete(all, tenant)
+			delete(r.stored, tenant)
 		} else if json.Unmarshal(e.Value, &record) == nil {
-			all[tenant] = record
+			r.stored[tenant] = record
 		}
+	}
+	r.publish()
+}
+
+// SuspendHere suspends one tenant on this node only, and ends that for the tenant of the call before. "" names none.
+func (r *Registry) SuspendHere(tenant yr.Tenant) {
+	r.applying.Lock()
+	defer r.applying.Unlock()
+	r.suspendedHere = tenant
+	r.publish()
+}
+
+// publish needs applying.
+func (r *Registry) publish() {
+	all := map[yr.Tenant]Record{}
+	maps.Copy(all, r.stored)
+	if r.suspendedHere != "" {
+		all[r.suspendedHere] = Record{Suspended: true}
 	}
 	r.onChange(all)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.all == nil {
-		close(r.loaded)
-	}
 	r.all = all
 	for tenant, l := range r.lives {
 		if all[tenant].Suspended {
@@ -145,10 +168,7 @@ func (r *Registry) Admit(tenant yr.Tenant) (context.Context, error) {
 func (r *Registry) Change(ctx context.Context, tenant yr.Tenant, change func(*Record) error) error {
 	for key := prefix + string(tenant); ; {
 		record := Record{Version: formatVersion, Quota: map[string]float64{}}
-		stored, found, err := r.records.Get(ctx, key)
-		if found {
-			err = json.Unmarshal(stored.Value, &record)
-		}
+		stored, err := r.read(ctx, key, &record)
 		if err == nil && record.Version > formatVersion {
 			err = yr.E("change tenant "+string(tenant), yr.ParamInvalid, "a later release has written its record; ask an upgraded node")
 		}

@@ -230,10 +230,7 @@ func (j *Journal) commit(l *log, closing bool) {
 		l.release()
 		delete(j.unmarked, l)
 		delete(j.active, l)
-		gone := filepath.Join(filepath.Dir(l.dir), removedPrefix+filepath.Base(l.dir))
-		_ = os.RemoveAll(gone)
-		_ = os.Rename(l.dir, gone) // at once, so that a crash leaves all of it or nothing
-		_ = os.RemoveAll(gone)
+		_ = RemoveDirectory(l.dir)
 		return
 	}
 	if len(l.unsure) > 0 {

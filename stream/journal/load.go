@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"errors"
 	"math"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"yr/pkg/disk"
+	"yr/pkg/yr"
 	"yr/stream"
 )
 
@@ -33,10 +35,39 @@ func (j *Journal) Load(known func(state []byte) (stream.Key, bool), each func(k 
 	return nil
 }
 
-func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each func(stream.Key, stream.Record)) error {
+// Directories returns the directories of the streams in a journal's directory, by tenant.
+func Directories(dir string) (map[yr.Tenant][]string, error) {
+	entries, err := os.ReadDir(dir)
+	if os.IsNotExist(err) {
+		return nil, nil
+	}
+	all := map[yr.Tenant][]string{}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), removedPrefix) {
+			continue
+		}
+		l, _, err := readState(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return nil, err
+		}
+		if k, ok := stream.Known(l.state); ok {
+			all[k.Tenant] = append(all[k.Tenant], l.dir)
+		}
+	}
+	return all, err
+}
+
+// RemoveDirectory deletes the directory of a stream that no journal writes. A crash leaves all of it or nothing.
+func RemoveDirectory(dir string) error {
+	gone := filepath.Join(filepath.Dir(dir), removedPrefix+filepath.Base(dir))
+	return errors.Join(os.RemoveAll(gone), os.Rename(dir, gone), os.RemoveAll(gone))
+}
+
+// readState returns a log with its files and its newest state, and the last element that its mark names.
+func readState(dir string) (_ *log, marked uint64, _ error) {
 	entries, err := os.ReadDir(dir) // in the order of their names, which is that of time
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
 	l := &log{dir: dir}
 	for _, e := range entries {
@@ -52,7 +83,7 @@ func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each f
 			}
 		})
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
 		if l.state != nil {
 			break
@@ -61,6 +92,14 @@ func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each f
 	marked, markedState := l.readMark()
 	if l.state == nil {
 		l.state = markedState
+	}
+	return l, marked, nil
+}
+
+func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each func(stream.Key, stream.Record)) error {
+	l, marked, err := readState(dir)
+	if err != nil {
+		return err
 	}
 	k, ok := known(l.state)
 	if !ok {

@@ -145,12 +145,41 @@ func (s *Store) Remove(name string) error {
 	if os.Remove(filepath.Join(dir, imageFact)) == nil {
 		s.opt.Images.Release(digest)
 	}
+	return removeLayer(dir)
+}
+
+func removeLayer(dir string) error {
 	for _, part := range []string{volumeFile, Upper, "."} {
 		if err := userns.RemoveAll(filepath.Join(dir, part)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// DirsOf returns the directories of a tenant's kept layers, also of those that were set aside.
+func (s *Store) DirsOf(tenant yr.Tenant) (dirs []string) {
+	for _, parent := range []string{s.opt.Dir, s.opt.Dir + unclaimedSuffix} {
+		entries, _ := os.ReadDir(parent) // most nodes have neither
+		for _, e := range entries {
+			if dir := filepath.Join(parent, e.Name()); strings.HasPrefix(readFact(dir, ownerFact), string(tenant)+"/") {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
+
+// RemoveTenant deletes the layers of DirsOf. No container may use them.
+func (s *Store) RemoveTenant(tenant yr.Tenant) (err error) {
+	for _, dir := range s.DirsOf(tenant) {
+		if name := filepath.Base(dir); dir == s.Dir(name) {
+			err = errors.Join(err, s.Remove(name))
+		} else {
+			err = errors.Join(err, removeLayer(dir))
+		}
+	}
+	return err
 }
 
 // Sync makes the files of a kept layer survive a power failure.

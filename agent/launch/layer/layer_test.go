@@ -129,3 +129,24 @@ func TestAKeptLayerIsItsTenantsAndKeepsItsImage(t *testing.T) {
 	require.Empty(t, next.List())
 	require.Zero(t, users["digest"])
 }
+
+func TestOnlyTheLayersOfARemovedTenantAreDeleted(t *testing.T) {
+	needRoot(t)
+	s := Open(Options{Dir: filepath.Join(t.TempDir(), "sandboxes")})
+	for _, owner := range []string{"lab/kept", "lab/aside", "labor/kept", "labor/aside"} {
+		name, err := s.Create(owner, 0, false)
+		require.NoError(t, err)
+		if filepath.Base(owner) == "aside" {
+			require.NoError(t, s.Claim(name, "former"))
+			_, err = s.SetAside(name, "restored")
+			require.NoError(t, err)
+		}
+	}
+	removed := s.DirsOf("lab")
+	require.Len(t, removed, 2)
+	require.NoError(t, s.RemoveTenant("lab"))
+	for _, dir := range removed {
+		require.NoDirExists(t, dir)
+	}
+	require.Len(t, s.DirsOf("labor"), 2)
+}
