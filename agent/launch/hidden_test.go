@@ -52,7 +52,7 @@ func newHiddenFixture(t *testing.T, method protect.Method, hidden ...string) *hi
 	var err error
 	h.listener, err = net.ListenUnix("unix", &net.UnixAddr{Name: h.l.opt.Socket})
 	require.NoError(t, err)
-	t.Cleanup(func() { h.listener.Close() })
+	t.Cleanup(func() { _ = h.listener.Close() })
 	require.NoError(t, unix.Chmod(h.l.opt.Socket, 0o666))
 	return h
 }
@@ -63,7 +63,7 @@ func (h *hiddenFixture) newWorker() (read func(name string) string) {
 	require.NoError(h.t, h.listener.SetDeadline(time.Now().Add(patience)))
 	connection, err := h.listener.Accept()
 	require.NoError(h.t, err)
-	h.t.Cleanup(func() { connection.Close() })
+	h.t.Cleanup(func() { _ = connection.Close() })
 	answers := bufio.NewReader(connection)
 	return func(name string) string {
 		fmt.Fprintln(connection, h.top+"/"+name)

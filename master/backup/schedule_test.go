@@ -40,7 +40,7 @@ func TestIncompleteBackupsNeitherDisplaceNorCountAsTheLastCompleteOne(t *testing
 	}
 	for seed := range uint64(6) {
 		synctest.Test(t, func(t *testing.T) {
-			random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's schedule
+			random := rand.New(rand.NewPCG(seed, 0))
 			set, keep := backupset.Set{Storage: backupset.Directory(t.TempDir()), Name: "c"}, 1+random.IntN(3)
 			var all, complete []time.Time
 			for range 12 { // each backup has another leader, which knows only the storage

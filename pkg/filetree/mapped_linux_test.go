@@ -51,7 +51,7 @@ func (m *mirror) awaitLaterTimes() {
 
 func TestLaterCopiesHaveWhatWasWrittenThroughAMapping(t *testing.T) {
 	onDiskAndInMemory(t, func(m *mirror, mapped []byte) {
-		random := rand.New(rand.NewPCG(1, 0)) //nolint:gosec // a test's schedule
+		random := rand.New(rand.NewPCG(1, 0))
 		for round := range 20 {
 			m.awaitLaterTimes()
 			for range random.IntN(3) {
