@@ -1,4 +1,5 @@
-// Creates a detached instance of Java that saves its state. market.py reads it back with today's SDK.
+// Creates a detached instance of Java that saves its state. market.py reads it back with today's
+// SDK.
 //
 // Data of a released version stays as it is, so nothing here may change; more may follow.
 
