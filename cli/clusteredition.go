@@ -29,10 +29,13 @@ func PrintClusterEdition(view httpapi.ClusterEdition, target edition.Edition, ou
 			out.Printf("\n%s is pending on %s: %s.\n  Next: %s.\n", change.Rule, group.names(), change.Old, Plain(group.Step))
 		}
 	}
-	if view.Edition.Before(target) {
+	changes := edition.Changes(view.Edition, target, edition.Cluster)
+	if len(changes) > 0 {
 		out.Printf("`yr edition set %s` would change these defaults, and keep older nodes from joining:\n", target)
+	} else if view.Edition.Before(target) {
+		out.Printf("`yr edition set %s` would change no default, and only keep older nodes from joining.\n", target)
 	}
-	for _, change := range edition.Changes(view.Edition, target, edition.Cluster) {
+	for _, change := range changes {
 		printChange(change, out)
 		printEffect(nodesWithOldDefault(view, change.Rule), out)
 	}

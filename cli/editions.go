@@ -86,7 +86,11 @@ func (p ProjectEdition) print(out *Output) {
 }
 
 func printChange(change edition.Change, out *Output) {
-	out.Printf("\n%s (overridden by %s)\n  Now: %s.\n  Then: %s.\n", change.Rule, change.Option, change.Old, change.New)
+	title := string(change.Rule)
+	if change.Option != "" {
+		title += " (overridden by " + change.Option + ")"
+	}
+	out.Printf("\n%s\n  Now: %s.\n  Then: %s.\n", title, change.Old, change.New)
 }
 
 func printEncounters(list []edition.Encounter, out *Output) {

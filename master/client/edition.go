@@ -3,6 +3,7 @@ package client
 // The cluster's edition, which the leader names in the response to every heartbeat.
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/grpc/codes"
@@ -11,6 +12,7 @@ import (
 	"yr/master/masterpb"
 	"yr/pkg/edition"
 	"yr/pkg/skew"
+	"yr/pkg/yr"
 )
 
 // Edition returns the cluster's edition as of the last heartbeat.
@@ -41,6 +43,9 @@ func (c *Client) RaiseEdition(ctx context.Context, to edition.Edition, dryRun bo
 	})
 	if leaderIsOld := err == nil && response == nil; leaderIsOld {
 		err = skew.Require(c.oldestIn(nil), "edition "+to.String(), to.String())
+	}
+	if _, unknown := edition.Parse(string(to)); unknown == nil && yr.CodeOf(err) == yr.ParamInvalid {
+		err = cmp.Or(c.Require("edition "+to.String(), to.String()), err) // an older leader calls the edition unknown
 	}
 	return edition.Edition(response.GetEdition()), err
 }

@@ -22,7 +22,7 @@ func haveNewDefaults(t *testing.T, nodes ...*harness.Node) {
 	for _, n := range nodes {
 		require.True(t, n.Session.TLS, n.Name)
 		require.Equal(t, http.StatusUnauthorized, statusWithoutToken(n), n.Name)
-		require.Regexp(t, `\nThe cluster has edition 0\.5\.\n$`, n.MustYr("edition"), "nothing is pending")
+		require.Regexp(t, `\nThe cluster has edition 0\.6\.\n$`, n.MustYr("edition"), "nothing is pending")
 	}
 }
 
@@ -31,11 +31,11 @@ func TestAClusterKeepsTheEditionOfItsFirstStart(t *testing.T) {
 	c := harness.NewComputer(t, 3)
 	c.SetEdition("")
 	a, b, successor := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	require.Contains(t, a.Yr("start", "--master", "--edition", "0.7").Err, "0.4, 0.5")
-	require.Contains(t, a.Yr("start", "--master", "--edition", "0.5", "--token", "short").Err, "--tls=false")
+	require.Contains(t, a.Yr("start", "--master", "--edition", "0.7").Err, "0.4, 0.5, 0.6")
+	require.Contains(t, a.Yr("start", "--master", "--edition", "0.6", "--token", "short").Err, "--tls=false")
 	early := b.Command(b.Binary, "--log-dir-prefix", b.Prefix, "start", "--join", a.Scheduler(), "--token", b.Token)
 	early.Says("a master") // it waits without TLS
-	a.StartMaster("--edition", "0.5")
+	a.StartMaster("--edition", "0.6")
 	early.MustEnd()
 	b.Attach()
 	haveNewDefaults(t, a, b)
@@ -62,7 +62,9 @@ func TestSettingsWinOverTheClustersEdition(t *testing.T) {
 	a.StartMaster("--edition", "0.5", "--tls=false", "-s", "values.frontend.enable_function_token_auth=false")
 	require.False(t, a.Session.TLS)
 	require.Equal(t, http.StatusOK, statusWithoutToken(a))
-	require.Regexp(t, `\nThe cluster has edition 0\.5\.\n$`, a.MustYr("edition"), "nothing is pending")
+	shown := a.MustYr("edition")
+	require.Regexp(t, `\nThe cluster has edition 0\.5\.\n.*set 0\.6. would change no default.*\n$`, shown)
+	require.NotContains(t, shown, "(overridden by )")
 }
 
 func TestAClusterHasOldDefaultsUntilItIsRaised(t *testing.T) {
@@ -72,13 +74,13 @@ func TestAClusterHasOldDefaultsUntilItIsRaised(t *testing.T) {
 	a, b, late := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	a.StartMaster()
 	a.Stop()
-	require.Contains(t, a.Yr("start", "--master", "--edition", "0.5").Err, "keeps its edition 0.4")
+	require.Contains(t, a.Yr("start", "--master", "--edition", "0.6").Err, "keeps its edition 0.4")
 	a.Attach()
 	b.Join()
 	require.False(t, a.Session.TLS)
 	require.Equal(t, http.StatusOK, statusWithoutToken(b))
 
-	planned := b.MustYr("edition", "set", "0.5", "--dry-run")
+	planned := b.MustYr("edition", "set", "0.6", "--dry-run")
 	require.Contains(t, planned, "It would be pending on a, b: stop all nodes")
 	require.Contains(t, planned, "at once on b, where the old default is in use")
 	require.Equal(t, http.StatusOK, statusWithoutToken(b), "a dry run changes nothing")
@@ -89,14 +91,14 @@ func TestAClusterHasOldDefaultsUntilItIsRaised(t *testing.T) {
 	}
 	require.Contains(t, b.Yr("doctor").Out, "edition 0.4, and this node has used the old defaults of tls, local-token")
 
-	require.Contains(t, a.MustYr("edition", "set", "0.5"), "tls is pending on a, b")
+	require.Contains(t, a.MustYr("edition", "set", "0.6"), "tls is pending on a, b")
 	require.Equal(t, http.StatusUnauthorized, statusWithoutToken(b))
 	require.Contains(t, b.Yr("doctor").Out, "the rule tls is pending")
 
 	// Neither a restart nor a new node splits the cluster.
 	a.MustYr("stop", "--no-handover")
-	a.StartMaster("--edition", "0.5")
-	late.Join("--edition", "0.5")
+	a.StartMaster("--edition", "0.6")
+	late.Join("--edition", "0.6")
 	c.Whole()
 	require.Contains(t, late.MustYr("edition"), "tls is pending on a, b, c")
 

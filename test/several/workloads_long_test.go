@@ -5,7 +5,6 @@ package several
 import (
 	_ "embed" // workloads.py
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -280,13 +279,12 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 
 	underLoad(t, c.Nodes[3], "warm", true, func() {
 		require.Contains(t, c.Nodes[3].MustYr("edition", "set", "0.6"), "has edition 0.6")
-		for _, n := range c.Nodes {
-			require.Equal(t, http.StatusUnauthorized, statusWithoutToken(n), n.Name)
-		}
 		require.Contains(t, late.TryJoin().Err, "the cluster has edition 0.6")
 		require.Contains(t, late.TryJoin("--master").Err, "the cluster has edition 0.6")
 	})
 	mastersAre(t, c.Nodes[0], "a", "b", "c")
+	c.SetEdition("")
+	haveNewDefaults(t, c.Nodes...)
 	c.SetEdition(edition.Newest)
 	run(c.Nodes[0], warmUp)
 

@@ -58,12 +58,12 @@ def used_and_dropped(**options):
 
 
 def test_workers_and_their_workers_have_the_programs_edition():
-    assert yr.get(run.invoke(lambda: yr.get(Cell.invoke().run.invoke(edition.current)))) == edition.NEWEST
+    assert yr.get(run.invoke(lambda: yr.get(Cell.invoke().run.invoke(edition.current)))) == _edition.NEWEST
 
 
 @without_the_line
 def test_workers_do_not_take_the_edition_of_their_node(cluster):
-    assert f"YR_EDITION={edition.NEWEST}".encode() in Path(f"/proc/{cluster.daemon()}/environ").read_bytes()
+    assert f"YR_EDITION={_edition.NEWEST}".encode() in Path(f"/proc/{cluster.daemon()}/environ").read_bytes()
     assert yr.get(run.invoke(edition.current)) == "0.4"
 
 
