@@ -27,8 +27,17 @@ class Setting(NamedTuple):
     reason: str
 
 
+KEYS_MODE = "A corrected needless refusal: a call without a write mode takes the key's."
+UPDATE_WITHOUT_MODE = Difference("test_state::test_an_update_cannot_change_the_write_mode", "DID NOT RAISE", KEYS_MODE)
+
 # By release and suite.
-DIFFERENCES: dict[tuple[str, str], list[Difference]] = {}
+DIFFERENCES: dict[tuple[str, str], list[Difference]] = {
+    ("0.4.0", "data"): [UPDATE_WITHOUT_MODE],
+    ("0.5.0", "data"): [
+        UPDATE_WITHOUT_MODE,
+        Difference("test_promises::test_both_interfaces_write_each_promise_at_any_size", "DID NOT RAISE", KEYS_MODE),
+    ],
+}
 
 # By release.
 SETTINGS: dict[str, list[Setting]] = {
