@@ -52,6 +52,7 @@ func (d *Daemon) runCleanups(released *applications.Applications, log zerolog.Lo
 		d.agent.ForgetEnded()
 		return nil
 	})
+	every(orphans.Interval, "old removals of tenants", d.removals.forgetOld)
 	if released == nil {
 		return
 	}

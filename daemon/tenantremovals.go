@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yr/pkg/disk"
+	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/session"
 	"yr/pkg/tenants"
@@ -29,6 +30,8 @@ const (
 type appliedRemovals struct {
 	Cluster yr.ClusterID            `json:"cluster,omitempty"` // whose removals the node has followed
 	Times   map[yr.Tenant]time.Time `json:"times,omitempty"`   // of the last applied removal of each name
+	// Revision is that up to which all removals of Cluster are applied.
+	Revision durable.Revision `json:"revision,omitempty"`
 }
 
 // tenantRemovals applies the removals of tenants to this node.
@@ -41,6 +44,7 @@ type tenantRemovals struct {
 	busy     chan struct{}
 	registry *tenants.Registry // nil before open, and on a node without records
 	applied  appliedRemovals
+	listed   tenants.Removals // what missed has read last
 }
 
 func newTenantRemovals(d *Daemon) tenantRemovals {
@@ -67,7 +71,8 @@ func (t *tenantRemovals) load() {
 
 // save notes that removals were applied. The node must not serve a later tenant of their names before that.
 func (t *tenantRemovals) save(removals map[yr.Tenant]time.Time) error {
-	next := appliedRemovals{Cluster: t.d.peers.Cluster(), Times: map[yr.Tenant]time.Time{}}
+	next := t.applied
+	next.Cluster, next.Times = t.d.peers.Cluster(), map[yr.Tenant]time.Time{}
 	maps.Copy(next.Times, t.applied.Times)
 	maps.Copy(next.Times, removals)
 	text, err := json.Marshal(next)
@@ -99,8 +104,46 @@ func (t *tenantRemovals) missed(ctx context.Context) (map[yr.Tenant]time.Time, e
 	if err != nil {
 		return nil, yr.E("read the removals of tenants", yr.Communication, "%v", err)
 	}
-	maps.DeleteFunc(all, func(tenant yr.Tenant, at time.Time) bool { return !at.After(t.applied.Times[tenant]) })
-	return all, nil
+	if t.followsCluster() && all.Forgotten > t.applied.Revision {
+		return nil, yr.E("apply the removals of tenants", yr.ParamInvalid,
+			"a tenant was removed while this node was away, and after %.0f days the cluster has forgotten its name; "+
+				"run `yr reset-node`, or delete what %s has of removed tenants, and then its file %s",
+			tenants.RemovalRetention.Hours()/24, t.d.plan.Settings.DataDir, removalsFile)
+	}
+	t.listed = all
+	missed := maps.Clone(all.Times)
+	maps.DeleteFunc(missed, func(tenant yr.Tenant, at time.Time) bool { return !at.After(t.applied.Times[tenant]) })
+	return missed, nil
+}
+
+// noteCaughtUp is called when all that missed has returned is applied. It forgets what the cluster has forgotten.
+func (t *tenantRemovals) noteCaughtUp() {
+	hasChanged := t.applied.Revision != t.listed.Latest
+	t.applied.Revision = t.listed.Latest
+	for tenant, at := range t.applied.Times {
+		_, isListed := t.listed.Times[tenant]
+		if !isListed && t.d.host.WallClock().Sub(at) > tenants.RemovalRetention {
+			delete(t.applied.Times, tenant)
+			_ = os.Remove(tenantFiles{d: t.d, tenant: tenant, removed: at}.markFile()) // most nodes have none
+			hasChanged = true
+		}
+	}
+	if !hasChanged {
+		return
+	}
+	if err := t.save(nil); err != nil { // a full disk must not keep the node from serving
+		logf("%v", err)
+	}
+}
+
+// forgetOld is the periodic cleanup of this node's file, and on a master of the records.
+func (t *tenantRemovals) forgetOld(ctx context.Context) error {
+	if t.registry != nil && t.d.plan.Master {
+		if err := t.registry.ForgetOldRemovals(ctx, t.d.host.WallClock()); err != nil {
+			return err
+		}
+	}
+	return t.catchUp(ctx)
 }
 
 // awaitMissed is missed for a start.
@@ -146,9 +189,16 @@ func (t *tenantRemovals) open(ctx context.Context, registry *tenants.Registry) e
 		return nil // see afterCrash
 	}
 	missed, err := t.awaitMissed(ctx)
-	if err != nil || len(missed) == 0 {
-		return err
+	if err == nil && len(missed) > 0 {
+		err = t.applyAtStart(ctx, missed)
 	}
+	if err == nil {
+		t.noteCaughtUp()
+	}
+	return err
+}
+
+func (t *tenantRemovals) applyAtStart(ctx context.Context, missed map[yr.Tenant]time.Time) error {
 	streams, err := t.d.streamDirs()
 	if err != nil {
 		return yr.Wrap("read the durable streams", yr.DiskFailed, err)
@@ -166,6 +216,7 @@ func (t *tenantRemovals) open(ctx context.Context, registry *tenants.Registry) e
 			return errNotRemoved(tenant, err)
 		}
 	}
+	t.applied.Revision = t.listed.Latest
 	return t.save(missed)
 }
 
@@ -193,10 +244,10 @@ func (t *tenantRemovals) afterCrash(ctx context.Context) error {
 		return nil
 	}
 	missed, err := t.awaitMissed(ctx)
-	if err != nil || len(missed) == 0 {
-		return err
+	if err == nil && len(missed) > 0 {
+		err = t.d.agent.AwaitRecovery(ctx)
 	}
-	if err := t.d.agent.AwaitRecovery(ctx); err != nil {
+	if err != nil {
 		return err
 	}
 	return t.applyWhileRunning(ctx, missed)
@@ -240,6 +291,7 @@ func (t *tenantRemovals) applyWhileRunning(ctx context.Context, missed map[yr.Te
 		}
 		t.registry.SuspendHere("")
 	}
+	t.noteCaughtUp()
 	return nil
 }
 

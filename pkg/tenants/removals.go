@@ -1,6 +1,7 @@
 package tenants
 
-// The last removal of each name stays in the records, so that a node that was away learns of it, however late it returns.
+// The last removal of each name stays in the records, so that a node that was away learns of it. When a removal is
+// forgotten, only its revision stays, by which a node can still tell that it has missed one.
 
 import (
 	"context"
@@ -12,7 +13,25 @@ import (
 	"yr/pkg/yr"
 )
 
-const removalsPrefix = "tenant-removals/" // NAME: a removal as JSON
+const (
+	removalsPrefix = "tenant-removals/"          // NAME: a removal as JSON
+	forgottenKey   = "tenant-removals.forgotten" // a forgottenRemovals as JSON
+)
+
+// RemovalRetention is how long the records keep a removal.
+const RemovalRetention = 90 * 24 * time.Hour
+
+type forgottenRemovals struct {
+	Version  int              `json:"v"`
+	Revision durable.Revision `json:"revision"` // the highest that the record of a forgotten removal had
+}
+
+// Removals are the removals of a cluster.
+type Removals struct {
+	Times     map[yr.Tenant]time.Time // of the last removal of each name, unless it is forgotten
+	Latest    durable.Revision        // of the last removal, even if it is forgotten
+	Forgotten durable.Revision        // of the last forgotten removal
+}
 
 type removal struct {
 	Version int `json:"v"`
@@ -62,18 +81,61 @@ func (r *Registry) read(ctx context.Context, key string, value any) (durable.Rec
 	return stored, err
 }
 
-// Removals asks the masters for the time of the last removal of each name.
-func (r *Registry) Removals(ctx context.Context) (map[yr.Tenant]time.Time, error) {
-	all := map[yr.Tenant]time.Time{}
+// Removals asks the masters for the removals. It may leave out one that is recorded meanwhile, but then Latest is
+// before that one.
+func (r *Registry) Removals(ctx context.Context) (Removals, error) {
+	all := Removals{Times: map[yr.Tenant]time.Time{}}
+	began, err := r.records.Range(ctx, removalsPrefix, durable.PrefixEnd(removalsPrefix), 1)
+	if err != nil {
+		return all, err
+	}
 	for stored, err := range durable.All(ctx, r.records, removalsPrefix) {
 		var last removal
 		if err == nil {
 			err = json.Unmarshal(stored.Value, &last)
 		}
 		if err != nil {
-			return nil, err
+			return all, err
 		}
-		all[yr.Tenant(strings.TrimPrefix(stored.Key, removalsPrefix))] = last.Time
+		all.Times[yr.Tenant(strings.TrimPrefix(stored.Key, removalsPrefix))] = last.Time
+		all.Latest = max(all.Latest, min(stored.Revision, began.Revision))
 	}
-	return all, nil
+	var forgotten forgottenRemovals
+	_, err = r.read(ctx, forgottenKey, &forgotten)
+	all.Forgotten, all.Latest = forgotten.Revision, max(all.Latest, forgotten.Revision)
+	return all, err
+}
+
+// ForgetOldRemovals deletes the removals that are older than RemovalRetention. One that changes meanwhile stays.
+func (r *Registry) ForgetOldRemovals(ctx context.Context, now time.Time) error {
+	for stored, err := range durable.All(ctx, r.records, removalsPrefix) {
+		var last removal
+		if err == nil {
+			err = json.Unmarshal(stored.Value, &last)
+		}
+		if err == nil && now.Sub(last.Time) > RemovalRetention {
+			err = r.forgetRemoval(ctx, stored)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Registry) forgetRemoval(ctx context.Context, stored durable.Record) error {
+	var forgotten forgottenRemovals
+	before, err := r.read(ctx, forgottenKey, &forgotten)
+	if err != nil {
+		return err
+	}
+	forgotten = forgottenRemovals{Version: formatVersion, Revision: max(forgotten.Revision, stored.Revision)}
+	value, _ := json.Marshal(forgotten)
+	_, err = r.records.Apply(ctx, durable.Txn{
+		If: []durable.Condition{
+			{Key: stored.Key, Revision: stored.Revision}, {Key: forgottenKey, Revision: before.Revision},
+		},
+		Do: []durable.Write{{Key: stored.Key, Delete: true}, {Key: forgottenKey, Value: value}},
+	})
+	return err
 }

@@ -44,6 +44,8 @@ type node struct {
 	log     *logFiles    // for the next daemon
 	daemons int          // how many were started
 
+	lastExit atomic.Pointer[error] // why a daemon last exited by itself
+
 	mu       sync.Mutex
 	parent   *parent       // nil before the first start
 	ended    chan struct{} // closed when the parent and its last daemon are gone
@@ -185,6 +187,7 @@ func (n *node) supervise(p *parent, run *daemonRun) {
 		pause := n.net.random.between(100*time.Millisecond, 500*time.Millisecond)
 		if !run.ended() {
 			n.cluster.tracef("the daemon of %s exits: %v", n.name, err)
+			n.lastExit.Store(&err)
 			pause = 3 * time.Second
 		}
 		n.kill(run, false)
