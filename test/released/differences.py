@@ -1,6 +1,7 @@
 """How the tests of earlier releases are expected to differ today.
 
-A test may fail for two reasons: it expects a wrong result that has been corrected, or it uses a private name.
+A test may fail for three reasons: it expects a wrong result that has been corrected, it uses a private name, or it
+expects that its edition is the newest.
 Where two releases contradict each other, the older test gets the setting that CHANGELOG.md names, and must pass.
 Any other failure is a break, which must be fixed in the product.
 """
@@ -36,6 +37,13 @@ DIFFERENCES: dict[tuple[str, str], list[Difference]] = {
     ("0.5.0", "data"): [
         UPDATE_WITHOUT_MODE,
         Difference("test_promises::test_both_interfaces_write_each_promise_at_any_size", "DID NOT RAISE", KEYS_MODE),
+    ],
+    ("0.5.0", "tasks"): [
+        Difference(
+            "test_edition_reports::test_a_project_needs_no_cluster_to_see_what_would_change",
+            "java-lock-reuse",
+            "It expects that no edition follows 0.5.",
+        ),
     ],
 }
 

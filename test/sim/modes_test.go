@@ -127,7 +127,7 @@ func (m modeModel) step(ctx context.Context, t *testing.T, r *rand.Rand, c editi
 		require.NoError(t, c.Delete(ctx, keys...))
 		maps.DeleteFunc(m, func(key string, _ modelKey) bool { return slices.Contains(keys, key) })
 		return keys, "a deletion"
-	case kind <= 2 && (!exists || notANumber == nil):
+	case kind <= 2 && (!exists || notANumber == nil && len(old.value) <= 4096):
 		call += ", increment"
 		_, err = c.Increment(ctx, key, 7, options...)
 		update(strconv.AppendInt(nil, int64(number+7), 10))

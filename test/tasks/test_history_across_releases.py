@@ -79,14 +79,13 @@ def test_older_masters_join_and_take_over_after_a_crash(tmp_path):
         await_round(b, 3)
 
 
-def test_the_last_release_refuses_schedules_that_nobody_has_handed_over(tmp_path):
+def test_the_last_release_runs_schedules_that_nobody_has_handed_over(tmp_path):
     with node_of(YR, tmp_path / "a").start() as node:
         deploy(node, tmp_path / "desk")
         await_round(node, 1)
         node.power_off()
         node.command = [RELEASED]
-        logs = node.start().prefix / "latest/logs"
-        until(lambda: any("desk was written by a later yr" in log.read_text() for log in logs.glob("*.log")))
+        await_round(node.start(), 2)
         node.stop()
         node.command = [YR]
-        await_round(node.start(), 2)
+        await_round(node.start(), 3)
