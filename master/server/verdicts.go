@@ -72,7 +72,14 @@ func (s *Server) giveUp(ctx context.Context, r *reign, node yr.Node, reason stri
 	case !record.Life().IsMember():
 		return nil
 	}
-	return s.declare(ctx, r, table.Overdue{ID: node, Incarnation: record.Incarnation, Dead: true, Revision: record.Revision}, reason)
+	verdict := table.Overdue{ID: node, Incarnation: record.Incarnation, Dead: true, Revision: record.Revision}
+	err := s.declare(ctx, r, verdict, reason)
+	now := s.record(node)
+	hasJustChanged := now.Incarnation == record.Incarnation && now.Revision > record.Revision
+	if err != nil && hasJustChanged {
+		return s.giveUp(ctx, r, node, reason) // for example, its timeout has made it unreachable meanwhile
+	}
+	return err
 }
 
 // GiveUp implements masterpb.MasterServer.
