@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Sequence
 from typing import Any
 
-from yr import _django, _idempotency, _python_version, _records, _release
+from yr import _django, _idempotency, _python_version, _records, _release, worker
 
 from . import _calls, _encoding, _hints, _node, _threads
 from ._classes import methods, state_of
@@ -86,7 +86,8 @@ class Host:
         else:
             self._code = pickle.loads(code)  # keeps the subclasses that came with the classes alive
             self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
-        _node.is_host, _idempotency.thread_check = True, _calls.current_call  # the imports above may send requests
+        # These come last, because the imports above may send requests.
+        _node.is_host, _idempotency.thread_check = worker.is_worker(), _calls.current_call
 
     def run(
         self,
