@@ -179,5 +179,5 @@ func TestLandlockHidesAReadableFileThatGetsAHiddenNameFromNewWorkers(t *testing.
 	earlier := h.newWorker()
 	h.rename("draft", "file")
 	require.Empty(t, h.newWorker()("file"))
-	require.Equal(t, "draft", earlier("file"), "this is expected to be wrong; if it is mended, correct docs/security.md")
+	require.Equal(t, "draft", earlier("file"), "this is expected to be wrong; if it is fixed, correct docs/security.md")
 }
