@@ -36,6 +36,14 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.markexpr = "not long"
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Expects a test with the mark `known_fault` to fail, by default with an AssertionError."""
+    for item in items:
+        for mark in item.iter_markers("known_fault"):
+            raises = mark.kwargs.get("raises", AssertionError)
+            item.add_marker(pytest.mark.xfail(strict=True, raises=raises, reason=f"known fault: {mark.args[0]}"))
+
+
 def pytest_collection_finish() -> None:
     """Many tests run the garbage collector, which should not walk pytest's own objects each time."""
     gc.collect()

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/protect"
+	"yr/test/harness/known"
 	"yr/test/harness/seeds"
 )
 
@@ -179,5 +180,6 @@ func TestLandlockHidesAReadableFileThatGetsAHiddenNameFromNewWorkers(t *testing.
 	earlier := h.newWorker()
 	h.rename("draft", "file")
 	require.Empty(t, h.newWorker()("file"))
-	require.Equal(t, "draft", earlier("file"), "this is expected to be wrong; if it is fixed, correct docs/security.md")
+	read := earlier("file")
+	known.Fault(t, "landlock-renamed-file", func(t require.TestingT) { require.Empty(t, read) })
 }

@@ -298,14 +298,14 @@ def test_threads_leave_the_method_the_keys_that_it_had_in_0_5():
         assert Ledger.named("a").read() == {"by 0.5.0": 2, "equal": 1}
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the work of a thread counts for its starter")
+@pytest.mark.known_fault("actor-queue-thread")
 def test_a_thread_that_reads_a_queue_works_for_the_method_that_fills_it():
     with yr.testing.Simulator():
         Clerk.named("lender").lend_thread("a")
         assert Ledger.named("a").read() == {}
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="equal calls get their results in the order of sending")
+@pytest.mark.known_fault("actor-equal-calls")
 def test_equal_calls_of_threads_keep_their_results_in_a_retry(tmp_path):
     with yr.testing.Simulator():
         for _ in range(2):

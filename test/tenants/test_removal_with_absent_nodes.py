@@ -221,7 +221,7 @@ def test_an_upgraded_node_deletes_what_it_has_missed_and_keeps_what_came_later(c
 
 @pytest.mark.long
 @needs_released
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="a node of 0.5.0 does not read the removals of tenants")
+@pytest.mark.known_fault("old-node-keeps-removed-tenant")
 def test_a_node_that_returns_with_the_last_release_deletes_what_it_has_missed(cluster: Cluster) -> None:
     begin_upgrade(cluster)
     cluster.deploy("lab", "text-lab")
