@@ -24,6 +24,7 @@ type alone struct {
 }
 
 func (a *alone) Node() yr.NodeView          { return a.view }
+func (a *alone) Check() error               { return nil }
 func (a *alone) Remainders() []yr.Remainder { return nil }
 
 func (a *alone) Streams(tenant yr.Tenant, name, state string, limit int) ([]yr.StreamView, int) {

@@ -56,6 +56,7 @@ func (n *node) Instances() []yr.InstanceView {
 func (n *node) Calls() []yr.CallView       { return n.calls }
 func (n *node) Objects() []yr.ObjectView   { return n.objects }
 func (n *node) Groups() []yr.GroupView     { return nil }
+func (n *node) Check() error               { return nil }
 func (n *node) Remainders() []yr.Remainder { return nil }
 
 func (n *node) Streams(tenant yr.Tenant, name, state string, limit int) ([]yr.StreamView, int) {

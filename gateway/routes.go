@@ -141,6 +141,7 @@ func clusterRows() []rule {
 		row("GET /yr/v1/config", admin, clusterWide, "The merged configuration, without secrets.").returns(object{}),
 		row("GET /yr/v1/written", admin, clusterWide, "The first files that were written into this node's copy of a package.").query("package").returns([]string{}),
 		row("GET /yr/v1/debug/counters", admin, clusterWide, "The counters, and the daemon's goroutines, descriptors and heap.").returns(counters{}),
+		row("GET /yr/v1/debug/check", admin, clusterWide, "Verify the invariants of this node's tables. Its programs wait meanwhile.").returns(api.CheckResult{}),
 		row("GET /yr/v1/debug/routes", admin, clusterWide, "The patterns of the routes that this node has registered.").returns([]string{}),
 		row("POST /yr/v1/debug/gc", admin, clusterWide, "Collect garbage and return memory to the system.").unaudited().returns(counters{}),
 		row("GET /yr/v1/debug/loglevel", admin, clusterWide, "The level of the daemon's logs.").returns(map[string]string{}),

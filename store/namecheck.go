@@ -8,7 +8,7 @@ import (
 )
 
 // Check verifies every invariant of the table in time proportional to its size.
-// Tests, fault tests and `yr debug` call it.
+// Tests call it, also through the route /yr/v1/debug/check.
 func (t *Names[W]) Check() error {
 	var sum NameStats
 	inside := make(map[*Name[W]]uint32)

@@ -2,8 +2,8 @@ package stream
 
 import "fmt"
 
-// Check says which of its own rules the broker has broken; nil if none. Tests and
-// `yr debug` call it.
+// Check says which of its own rules the broker has broken; nil if none.
+// Tests call it, also through the route /yr/v1/debug/check.
 func (b *Broker) Check() error {
 	if listed := len(b.index.Select(Filter{})); listed != len(b.streams) {
 		return fmt.Errorf("the index has %d of %d streams", listed, len(b.streams))

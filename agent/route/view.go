@@ -205,7 +205,7 @@ func (r *Router) Counters() map[string]uint64 {
 	return counters
 }
 
-// Check verifies the owners' invariants; tests and `yr debug` call it.
+// Check verifies the owners' invariants, which hold between any two critical sections.
 func (r *Router) Check() error {
 	return cmp.Or(r.data.Check(), read(r, r.objects.Check), read(r, r.capacity.Check), read(r, r.calls.Check),
 		read(r, r.workers.Check))

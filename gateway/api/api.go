@@ -32,6 +32,7 @@ type Source interface {
 	Why(id string) (yr.Explanation, bool)
 	Holders() []yr.Holding
 	Counters() map[string]uint64
+	Check() error // returns the invariants that are broken, and takes time proportional to the node's data
 	DeleteSubscription(ctx context.Context, tenant yr.Tenant, stream, name string) error
 	DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error
 }
@@ -116,6 +117,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/load", a.load)
 	mux.HandleFunc("GET /yr/v1/config", a.config)
 	mux.HandleFunc("GET /yr/v1/debug/counters", a.debugCounters)
+	mux.HandleFunc("GET /yr/v1/debug/check", a.debugCheck)
 	mux.HandleFunc("POST /yr/v1/debug/gc", a.debugGC)
 	mux.HandleFunc("GET /yr/v1/debug/loglevel", a.logLevel)
 	mux.HandleFunc("POST /yr/v1/debug/loglevel", a.setLogLevel)

@@ -11,6 +11,11 @@ import (
 	"yr/pkg/yr"
 )
 
+// CheckResult is the outcome of a check of a node's invariants.
+type CheckResult struct {
+	Violation string `json:"violation"` // describes a broken invariant, and is empty if all hold
+}
+
 // debugCounters is what tests compare before and after: the agent's counters,
 // and what the daemon's process holds.
 func (a *API) debugCounters(w http.ResponseWriter, _ *http.Request) {
@@ -39,6 +44,15 @@ func setDefault(counters map[string]uint64, name string, n int) {
 	if _, ok := counters[name]; !ok {
 		counters[name] = uint64(max(n, 0))
 	}
+}
+
+// debugCheck reports a broken invariant with status 200, so that a client can tell it from a failed request.
+func (a *API) debugCheck(w http.ResponseWriter, _ *http.Request) {
+	var result CheckResult
+	if err := a.options.Source.Check(); err != nil {
+		result.Violation = err.Error()
+	}
+	httpapi.JSON(w, result)
 }
 
 // debugGC collects garbage and gives free memory back to the machine.

@@ -11,6 +11,7 @@ import types
 from pathlib import Path
 
 import pytest
+from node import check_session
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = ROOT / "build" / "downstream"
@@ -48,6 +49,7 @@ def worker(tmp_path_factory):
         assert "[  OK  ]" in said
         os.environ.update(YR_DEVICE="host", DS_WORKER_ADDR=address, DATASYSTEM_HOST=HOST, DATASYSTEM_PORT=str(PORT))
         yield HOST, PORT
+        check_session(next(home.rglob("session.json")).parent)
     finally:
         subprocess.run([YR, "ds", "stop", "--worker_address", address], cwd=home, check=True)
 

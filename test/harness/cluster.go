@@ -145,9 +145,12 @@ func (c *Cluster) Address() string {
 	return nodes[own].Address
 }
 
-// Stop runs `yr stop`, which must succeed.
+// Stop checks the node's invariants and runs `yr stop`. Both must succeed.
 func (c *Cluster) Stop() {
 	c.t.Helper()
+	if err := c.Check(); err != nil {
+		c.t.Error(err)
+	}
 	c.noteSharedMemory()
 	if r := c.Yr("stop"); r.Code != 0 {
 		c.t.Errorf("yr stop: %s", r)

@@ -13,8 +13,10 @@ import http.client
 import json
 import os
 import re
+import select
 import shutil
 import signal
+import socket
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -75,6 +77,44 @@ def tls_values(folder: Path) -> dict[str, Any]:
     run(YR, "cert", "init", "--dir", folder)
     run(YR, "cert", "issue", "--dir", folder, "--host", "127.0.0.1", "node")
     return {"fs.tls.enable": True, "fs.tls.base_path": str(folder / "node")}
+
+
+def check_session(folder: Path) -> None:
+    """Fails if the daemon of a session folder has a broken invariant.
+
+    A daemon that is paused or has ended passes at once, and so does a released one that lacks the route.
+    """
+    try:
+        session = json.loads((folder / "session.json").read_text())
+    except FileNotFoundError:
+        return
+    pids = [component["pid"] for component in (session["components"] or {}).values()]
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(TIMEOUT)
+        try:
+            connection.connect(session["api_socket"])
+            connection.sendall(b"GET /yr/v1/debug/check HTTP/1.0\r\n\r\n")
+            answers = select.poll()
+            answers.register(connection, select.POLLIN)
+            until(lambda: answers.poll(5) or not any(map(_is_running, pids)), TIMEOUT)
+            if not answers.poll(0):
+                return
+            with http.client.HTTPResponse(connection) as response:
+                response.begin()
+                body = response.read()
+        except (ConnectionError, FileNotFoundError):  # the daemon has ended
+            return
+    if response.status != 404:
+        assert response.status == 200, f"the check of node {session['node']} got status {response.status}: {body!r}"
+        violation = json.loads(body)["violation"]
+        assert not violation, f"node {session['node']} has a broken invariant: {violation}"
+
+
+def check_temporary_cluster() -> None:
+    """Checks the invariants of the temporary cluster that `yr.init` has started in this process."""
+    import yr
+
+    check_session(Path(yr.runtime_holder.global_runtime._temporary._directory))
 
 
 class Node:
@@ -138,8 +178,16 @@ class Node:
         return self
 
     def stop(self, *options: str) -> None:
+        """Checks the node's invariants, and stops it in any case."""
         self.running = False
-        self.yr("stop", *options)
+        try:
+            self.check()
+        finally:
+            self.yr("stop", *options)
+
+    def check(self) -> None:
+        """Fails if the daemon has a broken invariant. See `check_session`."""
+        check_session(self.prefix / "latest")
 
     def session(self) -> Any:
         return json.loads((self.prefix / "latest" / "session.json").read_text())
@@ -219,6 +267,13 @@ class Node:
 def _is_daemon(pid: int) -> bool:
     with contextlib.suppress(OSError):
         return Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[1:2] == [b"daemon"]
+    return False
+
+
+def _is_running(pid: int) -> bool:
+    """Whether a process exists, and is neither paused nor a zombie."""
+    with contextlib.suppress(OSError):
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] not in "TZX"
     return False
 
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 import yr
+from node import check_temporary_cluster
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -17,7 +18,10 @@ def driver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     os.environ["YR_MASTER_INFO_PATH"] = str(tmp_path_factory.mktemp("yr") / "none")
     yr.init(yr.Config(num_cpus=3))
     yield
-    yr.finalize()
+    try:
+        check_temporary_cluster()
+    finally:
+        yr.finalize()
 
 
 @pytest.fixture

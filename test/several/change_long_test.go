@@ -3,6 +3,7 @@
 package several
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -70,7 +71,7 @@ func TestLongCertificatesRotate(t *testing.T) {
 			steps = steps[1:]
 			return nil
 		}}},
-		Settled: func() error { return c.Ready(a, b) },
+		Settled: func() error { return errors.Join(c.Ready(a, b), c.Check()) },
 	}.Run(t.Context())
 	require.NoError(t, err)
 	counted := l.tally(faults)

@@ -20,7 +20,7 @@ func TestDaemonsDieAtAnyMoment(t *testing.T) {
 	c := harness.StartComputer(t, 1, 2)
 	s := fault.Schedule{
 		Seed: fault.Seed(), Count: 6, Pauses: [2]time.Duration{0, time.Second},
-		Lasts: [2]time.Duration{time.Second, 1200 * time.Millisecond}, Settled: func() error { return c.Ready(c.Nodes...) },
+		Lasts: [2]time.Duration{time.Second, 1200 * time.Millisecond}, Settled: c.Recovered,
 	}
 	for i, n := range c.Nodes[1:] {
 		other := c.Nodes[2-i]

@@ -172,7 +172,7 @@ func TestDaemonsDieUnderLoad(t *testing.T) {
 	s := fault.Schedule{
 		Seed: fault.Seed(), Count: 6,
 		Lasts: [2]time.Duration{time.Second, time.Second}, Pauses: [2]time.Duration{0, time.Second},
-		Settled: func() error { return c.Ready(c.Nodes...) },
+		Settled: c.Recovered,
 	}
 	for _, n := range c.Nodes {
 		s.Menu = append(s.Menu, fault.Fault{Name: "kill the daemon of " + n.Name, Begin: func() error { n.Kill(); return nil }})

@@ -29,7 +29,7 @@ func TestSoak(t *testing.T) {
 	s := fault.Schedule{
 		Seed: fault.Seed(), Count: 16,
 		Lasts: [2]time.Duration{time.Second, 9 * time.Second}, Pauses: [2]time.Duration{0, 2 * time.Second},
-		Settled: func() error { return c.Ready(c.Nodes...) },
+		Settled: c.Recovered,
 	}
 	for _, n := range c.Nodes {
 		s.Menu = append(s.Menu, toDaemon(c, n)...)

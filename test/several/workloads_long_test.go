@@ -214,7 +214,7 @@ func TestWorkloadsUnderFaults(t *testing.T) {
 	s := fault.Schedule{
 		Seed: fault.Seed(), Count: 10,
 		Lasts: [2]time.Duration{time.Second, 9 * time.Second}, Pauses: [2]time.Duration{0, 2 * time.Second},
-		Settled: func() error { return c.Ready(c.Nodes...) },
+		Settled: c.Recovered,
 	}
 	for _, n := range c.Others(front) {
 		s.Menu = append(append(s.Menu, toDaemon(c, n)...), toMachine(c, n)...)

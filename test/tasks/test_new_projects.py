@@ -37,7 +37,7 @@ def node(tmp_path_factory):
         node.greeting = node.yr("start", "--master", *options.split(), "--data-dir", str(prefix / "kept"))
         yield node
     finally:
-        node.yr("stop")
+        node.stop()
 
 
 def test_the_options_of_start_take_effect(node):

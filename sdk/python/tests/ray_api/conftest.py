@@ -3,9 +3,25 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from node import preloading
+from node import check_session, check_temporary_cluster, preloading
 
-from . import ON_RAY, ray
+from . import ON_RAY, module, ray
+
+
+@pytest.fixture(scope="module", autouse=not ON_RAY)
+def checked_nodes():
+    """Checks the invariants of each node of `cluster_utils` before it is removed."""
+    cluster = module("ray.cluster_utils").Cluster
+    remove_node = cluster.remove_node
+
+    def check_and_remove(self, node, *args, **kwargs):
+        try:
+            check_session(Path(node.folder) / "latest")
+        finally:
+            remove_node(self, node, *args, **kwargs)
+
+    with mock.patch.object(cluster, "remove_node", check_and_remove):
+        yield
 
 
 @pytest.fixture(scope="module")
@@ -19,6 +35,8 @@ def node(tmp_path_factory):
         context = ray.init("local", namespace="tests", runtime_env=env, log_to_driver=False, **settings)
     with context:
         yield context
+        if not ON_RAY:
+            check_temporary_cluster()
 
 
 @pytest.fixture
