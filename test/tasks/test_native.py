@@ -111,6 +111,19 @@ def test_a_task_that_kills_workers_fails_alone():
     assert len(tasks.results(runs)) == 499
 
 
+def test_a_child_from_its_parents_function_has_its_own_name_and_options():
+    def work(is_parent):
+        if not is_parent:
+            raise ValueError("the child fails")
+        child = yr.task(name="child of one function")(work).start(False)
+        with pytest.raises(tasks.Failed):
+            child.result(TIMEOUT)
+        return child.status().name, child.status().attempts
+
+    parent = yr.task(name="parent of one function", retries=2, backoff=0)(work)
+    assert parent.start(True).result(TIMEOUT) == ("child of one function", 1)
+
+
 def test_quick_tasks_do_not_wait_behind_a_slow_one():
     nap = yr.task(name="nap")(lambda seconds: time.sleep(seconds))
     runs = nap.map([0] * 400 + [3600] + [0] * 100)

@@ -87,12 +87,20 @@ class Origin:
         elif self._is_released():
             project, release = _release.application(), _release.sequence()
             response = client.get("/functions", project=project, name=self.name, release=release)
-        elif host and self.function is getattr(host.runner, "function", None):  # the task starts itself
+        elif host and self._is_running_task(host):
             response = {"queue": host.function["queue"], "runner": "native"}
         else:
             return self.declare(deploy=False)
         self.found = node, response
         return response
+
+    def _is_running_task(self, host: Any) -> bool:
+        """Return whether the task starts itself. One function can also be several tasks, each with its own options."""
+        if self.function is not getattr(host.runner, "function", None):
+            return False
+        names = (self.name, f"{self.module}.{self.name}")  # The second is used if another module has taken the first.
+        project = host.function["project"].partition("@")[0]
+        return host.function["name"] in names and self._project().partition("@")[0] == project
 
     def declare(self, deploy: bool) -> dict[str, Any]:
         """Store the function as it is now."""
