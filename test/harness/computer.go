@@ -42,6 +42,8 @@ type Node struct {
 	Host     *lab.Host
 	Token    string // that it is started with
 	Binary   string // that it runs
+	CPU      int    // millicores that it offers
+	Memory   int    // MB that it offers
 	computer *Computer
 	start    []string // arguments of the last start
 }
@@ -65,7 +67,7 @@ func NewComputer(t testing.TB, n int) *Computer {
 	c := &Computer{t: t, Lab: l}
 	for i, host := range l.Hosts {
 		node := &Node{Cluster: New(t), Name: nodeName(i), Host: host, Token: Token, Binary: Binary(t), computer: c}
-		node.host = host
+		node.host, node.CPU, node.Memory = host, nodeCores, nodeMemory
 		l.After("rm -rf '" + node.Prefix + "'") // a killed test removes no directories
 		c.Nodes = append(c.Nodes, node)
 	}
@@ -215,8 +217,8 @@ func (n *Node) arguments(args ...string) []string {
 	custom, _ := json.Marshal(resources)
 	all := []string{
 		"-s", fmt.Sprintf("values.node_id=%q", n.Name),
-		"-s", fmt.Sprintf("values.cpu_num=%d", nodeCores),
-		"-s", fmt.Sprintf("values.memory_num=%d", nodeMemory),
+		"-s", fmt.Sprintf("values.cpu_num=%d", n.CPU),
+		"-s", fmt.Sprintf("values.memory_num=%d", n.Memory),
 		"-s", fmt.Sprintf("function_agent.args.custom_resources=%q", custom),
 		"-s", fmt.Sprintf(`function_agent.env.INIT_LABELS="{\"node\":\"%s\"}"`, n.Name),
 	}

@@ -269,8 +269,10 @@ func (s *soak) settle() {
 	}
 	s.usable = s.Alive()
 	s.mu.Unlock()
-	s.run(s.auditor, "audit")
-	s.stutter()
+	if s.auditor != nil { // A tree checks its own data, and chooses the time of its next fault.
+		s.run(s.auditor, "audit")
+		s.stutter()
+	}
 }
 
 // stutter fills the time between faults, and explains no error.

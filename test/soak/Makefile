@@ -48,4 +48,9 @@ soak-mixed: build sdks $(RELEASED) ## programs that mix all features on real nod
 	@scripts/setup.sh containers
 	YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(call seeded,4) -tags long -v ./test/mixed -run TestMixed
 
+.PHONY: soak-trees
+soak-trees: build ## generated trees of work on real nodes, for MINUTES (20) (SEED=n; FAULTS=0: without faults; PROGRAM=FILE: only that)
+	YR_TREE_MINUTES=$(or $(MINUTES),20) YR_TREE_FAULTS=$(FAULTS) YR_TREE=$(abspath $(PROGRAM)) \
+		$(call seeded,1) -tags long -v ./test/mixed -run '^$(if $(PROGRAM),TestOneTree,TestTrees)$$'
+
 endif
