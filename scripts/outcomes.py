@@ -13,6 +13,8 @@ ROOT = Path(__file__).resolve().parent.parent
 SHOWN = 80  # lines of a failure
 SUMMARY_WIDTH = 500  # characters for one failed test at the end of a run
 NO_REASON = "no reason given"
+KNOWN_FAULT = "known fault: "  # begins the reason of an expected failure, and is followed by the fault's name
+PYTEST_CLOSING = r"(?m)^(?:=+ )?\d+ \w+.* in [\d.]+s\b.*"
 
 
 @dataclass
@@ -22,6 +24,7 @@ class Outcome:
     passed: int = 0
     failed: int = 0
     skips: Counter[str] = field(default_factory=Counter)  # skipped tests by reason
+    known_faults: Counter[str] = field(default_factory=Counter)  # expected failures by the name of the fault
     log: str = ""
     failure: list[str] = field(default_factory=list)  # the lines to print if the step failed
     failed_tests: list[str] = field(default_factory=list)  # one line each, with the first message if there is one
@@ -32,11 +35,30 @@ class Outcome:
         """The number of skipped tests."""
         return sum(self.skips.values())
 
+    @property
+    def ran(self) -> bool:
+        """Whether any test has a result other than a skip."""
+        return bool(self.passed or self.failed or self.known_faults)
+
+    def counts(self, width: int = 0) -> list[str]:
+        """Returns each count with its name, padded to a width for a table."""
+        numbers = {"passed": self.passed, "failed": self.failed, "skipped": self.skipped}
+        numbers["failed as expected"] = sum(self.known_faults.values())
+        return [f"{number:>{width}} {name}" for name, number in numbers.items()]
+
+    def skip(self, reason: str, count: int = 1) -> None:
+        """Counts tests that have neither passed nor failed: as expected failures if the reason names a known fault."""
+        if reason.startswith(KNOWN_FAULT):
+            self.known_faults[reason.removeprefix(KNOWN_FAULT)] += count
+        else:
+            self.skips[reason or NO_REASON] += count
+
     def add(self, other: Outcome) -> None:
         """Adds the result of another command."""
         self.passed += other.passed
         self.failed += other.failed
         self.skips += other.skips
+        self.known_faults += other.known_faults
         self.log += other.log
         self.failure += other.failure if other.failed else []
         self.failed_tests += other.failed_tests
@@ -55,15 +77,19 @@ def total(pattern: str, text: str) -> int:
 
 
 def read_pytest(output: str) -> Outcome:
-    """Reads the summary of `pytest -q -rs`. The text before it may quote the output of another pytest."""
+    """Reads the summary of `pytest -rsx`. The text before it may quote the output of another pytest."""
     outcome = Outcome(log=output, failure=output.splitlines()[-SHOWN:])
-    closing = re.findall(r"(?m)^\d+ \w+.* in [\d.]+s\b", output)
-    if closing:
-        outcome.passed = total(r"(\d+) passed", closing[-1])
-        outcome.failed = total(r"(\d+) (?:failed|errors?)\b", closing[-1])
+    closing = "".join(re.findall(PYTEST_CLOSING, output)[-1:])
+    outcome.passed = total(r"(\d+) passed", closing)
+    outcome.failed = total(r"(\d+) (?:failed|errors?)\b", closing)
     summary = output.rpartition(" short test summary info ")[2]
     for count, reason in re.findall(r"(?m)^SKIPPED \[(\d+)\] \S+ (.*)", summary):
-        outcome.skips[reason] += int(count)
+        outcome.skip(reason, int(count))
+    for reason in re.findall(r"(?m)^XFAIL .* - (.*)", summary):
+        outcome.skip(reason)
+    explained = outcome.skipped + sum(outcome.known_faults.values())
+    if (unexplained := total(r"(\d+) (?:skipped|xfailed)", closing) - explained) > 0:
+        outcome.skip(NO_REASON, unexplained)
     outcome.failed_tests = re.findall(r"(?m)^(?:FAILED|ERROR) (.*)", summary)
     return outcome
 
@@ -100,7 +126,7 @@ def go_failure_line(name: str, said: str) -> str:
 def skip_reason(said: str) -> str:
     """Returns the last message of a skipped Go test, which is the argument of t.Skip."""
     messages = re.findall(r"(?m)^ +\S+\.go:\d+: (.*)", said)
-    return (messages[-1] if messages else "") or NO_REASON
+    return str(messages[-1]) if messages else ""
 
 
 def read_go(output: str) -> Outcome:
@@ -127,12 +153,14 @@ def read_go(output: str) -> Outcome:
     if hung:
         dump = "".join(said[hung]).partition("panic: test timed out")[2].splitlines()
         outcome.failure += [*dump[:8], *[line for line in dump if str(ROOT) in line or "\tyr/" in line][:SHOWN]]
-    # A test that has subtests is counted by them.
+    # A test that has subtests is counted by them, unless it has skipped its own rest.
     parents = {(package, name[: slash.start()]) for package, name in results for slash in re.finditer("/", name)}
-    leaves = {test: result for test, result in results.items() if test not in parents}
+    leaves = {test: result for test, result in results.items() if test not in parents or result == "skip"}
     counts = Counter(leaves.values())
     outcome.passed, outcome.failed, outcome.log = counts["pass"], counts["fail"], "".join(log)
-    outcome.skips.update(skip_reason("".join(said[test])) for test, result in leaves.items() if result == "skip")
+    for test, result in leaves.items():
+        if result == "skip":
+            outcome.skip(skip_reason("".join(said[test])))
     failed = [test for test, result in leaves.items() if result == "fail"]
     outcome.failed_tests = [go_failure_line(test[1], "".join(said[test])) for test in failed]
     return outcome

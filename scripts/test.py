@@ -4,7 +4,7 @@
 
 scripts/tiers.py has the steps. Each writes its output to build/test/<step>.log. The failures of a step are also
 printed here, and are listed again at the end. The exit status is 1 if anything failed.
-With CI=true, a step in which no test passed fails, unless the whole step is skipped.
+With CI=true, a step in which no test ran fails, unless the whole step is skipped.
 """
 
 from __future__ import annotations
@@ -93,10 +93,11 @@ def report(step: Step, outcome: Outcome, logs: Path) -> None:
     """Writes the log of a step, and prints its counts, the reasons of its skips and its failures."""
     log = logs / f"{step.name}.log"
     log.write_text(outcome.log)
-    counts = f"{outcome.passed:>5} passed {outcome.failed:>4} failed {outcome.skipped:>4} skipped"
-    print(f"{step.name:<16}{counts} {outcome.seconds:>7.1f} s")
+    print(f"{step.name:<16}{''.join(outcome.counts(5))} {outcome.seconds:>7.1f} s")
     for reason, count in outcome.skips.most_common():
         print(f"  {count} skipped: {reason}")
+    for name, count in outcome.known_faults.most_common():
+        print(f"  {count} failed as expected: {name}")
     if outcome.failed:
         print("\n".join(["", *outcome.failure, ""]))
         print(f"whole log: {os.path.relpath(log)}; to run it alone: make test ONLY={step.name}\n")
@@ -108,7 +109,7 @@ def run_all(steps: Sequence[Step], jobs: int, logs: Path, ci: bool) -> Outcome:
     logs.mkdir(parents=True, exist_ok=True)
     total = Outcome()
     for step, outcome in run_in_phases(steps, jobs):
-        if ci and not (step.skip or outcome.passed or outcome.failed):
+        if ci and not (step.skip or outcome.ran):
             outcome.fail("no test of this step ran, which is a failure with CI=true")
         report(step, outcome, logs)
         outcome.failed_tests = [f"{step.name}: {line}" for line in outcome.failed_tests[:LISTED_FAILURES]]
@@ -124,7 +125,7 @@ def summary(total: Outcome, by_tier: Mapping[str, Sequence[Step]], chosen: Seque
             lines += textwrap.wrap(f"  make {tier}: {names}", 120, subsequent_indent="    ", break_on_hyphens=False)
     if total.failed_tests:
         lines += ["", "Failed:", *(f"  {line}" for line in total.failed_tests)]
-    return "\n".join([*lines, "", f"{total.passed} passed, {total.failed} failed, {total.skipped} skipped"])
+    return "\n".join([*lines, "", ", ".join(total.counts())])
 
 
 def clocks() -> tuple[float, float]:

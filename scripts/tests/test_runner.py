@@ -36,6 +36,8 @@ func TestRows(t *testing.T) {
 	t.Run("c", func(t *testing.T) { t.Skip("needs root") })
 	t.Run("d", func(t *testing.T) { t.SkipNow() })
 }
+func TestKnown(t *testing.T) { t.Log("3 is not 4"); t.Skip("known fault: wrong-sum") }
+func TestHalf(t *testing.T)  { t.Run("first", func(t *testing.T) {}); t.Skip("the rest needs a card") }
 """
 PYTHON_TESTS = """
 import pytest
@@ -44,6 +46,9 @@ def test_passes(): pass
 def test_fails(): assert print("7 passed in 0.1s"), "the sum is wrong"
 @pytest.mark.parametrize("row", [1, 2])
 def test_rows(row): pytest.skip("needs root")
+@pytest.mark.xfail(strict=True, reason="known fault: wrong-sum")
+@pytest.mark.parametrize("row", ["3 - 1"])
+def test_known(row): assert False
 """
 CTEST_OUTPUT = """\
 1: Test command: core-test "--gtest_brief=1"
@@ -79,20 +84,28 @@ def test_go_tests_are_counted_by_their_subtests(tmp_path, monkeypatch):
         monkeypatch.setattr(module, "ROOT", tmp_path)
     gotests.build("plain", sources)
     outcome = run(tiers.go_test("go", sources))
-    assert (outcome.passed, outcome.failed, outcome.skips) == (1, 1, {"needs root": 2, "no reason given": 1})
+    assert (outcome.passed, outcome.failed, outcome.known_faults) == (2, 1, {"wrong-sum": 1})
+    assert outcome.skips == {"needs root": 2, "no reason given": 1, "the rest needs a card": 1}
     [line] = outcome.failed_tests
     assert line.startswith("go: TestFails - sample_test.go:7: the sum is wrong") and len(line) <= len("go: ") + 500
     assert "the sum is wrong" in "".join(outcome.failure)
 
 
-def test_pytest_tests_are_counted_by_the_closing_line(tmp_path):
-    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -rfEs")
+@pytest.mark.parametrize("options", [[], ["-vv"]], ids=["quiet", "verbose"])
+def test_pytest_tests_are_counted_by_the_closing_line(tmp_path, pytestconfig, options):
+    (tmp_path / "pytest.ini").write_text(f"[pytest]\naddopts = {' '.join(pytestconfig.getini('addopts'))}")
     (tmp_path / "test_sample.py").write_text(PYTHON_TESTS)
-    outcome = run(tiers.pytest("python", str(tmp_path)))
+    outcome = run(tiers.pytest("python", str(tmp_path), *options))
     assert (outcome.passed, outcome.failed, outcome.skips) == (1, 1, {"needs root": 2})
+    assert outcome.known_faults == {"wrong-sum": 1}
     [line] = outcome.failed_tests
     assert "test_sample.py::test_fails" in line
     assert "the sum is wrong" in "".join(outcome.failure)
+
+
+def test_skips_that_pytest_does_not_explain_are_counted_too():
+    outcome = outcomes.read_pytest("SKIPPED [2] a.py:1: needs root\n1 passed, 3 skipped, 1 xfailed in 1s")
+    assert outcome.skips == {"needs root": 2, "no reason given": 2}
 
 
 def test_googletest_cases_are_counted():
@@ -109,8 +122,9 @@ def test_googletest_cases_are_counted():
         ("echo 'SKIPPED [2] a.py:1: needs root'; echo 2 skipped in 1s", False, 0),
         ("echo 'SKIPPED [2] a.py:1: needs root'; echo 2 skipped in 1s", True, 1),
         ("true", True, 1),
+        ("echo 'XFAIL a.py::test_sum - known fault: wrong-sum'; echo 1 xfailed in 1s", True, 0),
     ],
-    ids=["passed", "crashed", "all skipped", "all skipped in CI", "nothing ran in CI"],
+    ids=["passed", "crashed", "all skipped", "all skipped in CI", "nothing ran in CI", "a known fault in CI"],
 )
 def test_when_a_step_fails(script, ci, failed):
     assert run(shell("step", script), ci).failed == failed
@@ -155,7 +169,7 @@ def test_steps_run_side_by_side_and_are_summed_up(tmp_path, capsys):
     assert "):\n  make test-long: faults installs\n" in printed
     assert "  3 skipped: needs root\n" in printed
     assert "make test ONLY=writer" in printed
-    assert printed.endswith("\nFailed:\n  writer: a.py::test_sum\n\n3 passed, 1 failed, 3 skipped\n")
+    assert printed.endswith("\nFailed:\n  writer: a.py::test_sum\n\n3 passed, 1 failed, 3 skipped, 0 failed as expected\n")
     assert "2 passed" in (tmp_path / "reader.log").read_text()
 
 
