@@ -71,7 +71,8 @@ wheel: sdks ## dist/*.whl with all SDKs, and dist/python-only/*.whl for any Linu
 	@ls -1sh dist/{,python-only/}openyuanrong-*.whl dist/openyuanrong_datasystem-*.whl
 
 .PHONY: release
-release: ## dist/: wheels, packages and archives for Linux and macOS on x86-64 and arm64, with SHA256SUMS
+release: ## dist/: wheels, packages and archives for Linux and macOS on x86-64 and arm64, after a passed gate
+	@python3 scripts/gate.py --check
 	@scripts/release.sh
 
 .PHONY: docs
@@ -100,6 +101,14 @@ test test-more test-long:
 .PHONY: ci
 ci: ## all that continuous integration runs: lint, docs, test and test-more
 	.ci/run
+
+.PHONY: gate gate-summary
+gate: ## as root: every test, which decides on a release; it resumes (PART=1 or 2; ONLY="docs test-s3" names steps)
+	@scripts/setup.sh demo
+	@python3 scripts/gate.py $(if $(PART),--part $(PART)) $(ONLY)
+
+gate-summary: ## what the gate has recorded of this commit, and its verdict
+	@python3 scripts/gate.py --summary
 
 .PHONY: test-pythons
 test-pythons: build sdks ## the wheel and the Python SDK on Python 3.9 to 3.14 (ONLY=3.12)

@@ -14,6 +14,8 @@ fuzz() {
   grep -q 'context deadline exceeded' "$log" && ! grep -qE 'Failing input|panic:' "$log"
 }
 
-git grep -oE '^func Fuzz\w+' -- '*_test.go' | sort -u | while IFS=: read -r file function; do
-  fuzz "./$(dirname "$file")" "${function#func }" </dev/null
-done
+status=0
+while IFS=: read -r file function; do
+  fuzz "./$(dirname "$file")" "${function#func }" </dev/null || status=1
+done < <(git grep -oE '^func Fuzz\w+' -- '*_test.go' | sort -u)
+exit $status

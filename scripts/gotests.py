@@ -1,5 +1,7 @@
 """Builds the test binaries of Go packages into build/test/, so that no compiler runs beside the tests.
 
+    scripts/gotests.py [VARIANT PACKAGE...]    without arguments: the programs that tests run
+
 `go test` links every binary again on every run. A binary that is kept is linked only after its source has changed.
 """
 
@@ -8,6 +10,7 @@ from __future__ import annotations
 import functools
 import os
 import subprocess
+import sys
 from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
@@ -51,3 +54,10 @@ def build(variant: str, wanted: Sequence[str]) -> None:
 
 def build_programs() -> None:
     go("build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", f"{CONVERTER.parent}/", *PROGRAMS)
+
+
+if __name__ == "__main__":
+    if sys.argv[1:]:
+        build(sys.argv[1], sys.argv[2:])
+    else:
+        build_programs()

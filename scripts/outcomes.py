@@ -79,10 +79,13 @@ def total(pattern: str, text: str) -> int:
 def read_pytest(output: str) -> Outcome:
     """Reads the summary of `pytest -rsx`. The text before it may quote the output of another pytest."""
     outcome = Outcome(log=output, failure=output.splitlines()[-SHOWN:])
+    output = output.replace("\r\n", "\n")  # an emulator's console
     closing = "".join(re.findall(PYTEST_CLOSING, output)[-1:])
     outcome.passed = total(r"(\d+) passed", closing)
     outcome.failed = total(r"(\d+) (?:failed|errors?)\b", closing)
     summary = output.rpartition(" short test summary info ")[2]
+    outcome.failed_tests = re.findall(r"(?m)^(?:FAILED|ERROR) (.*)", summary)
+    summary = re.split(PYTEST_CLOSING, summary)[-2:][0]  # a run that has no summary may quote one
     for count, reason in re.findall(r"(?m)^SKIPPED \[(\d+)\] \S+ (.*)", summary):
         outcome.skip(reason, int(count))
     for reason in re.findall(r"(?m)^XFAIL .* - (.*)", summary):
@@ -90,7 +93,6 @@ def read_pytest(output: str) -> Outcome:
     explained = outcome.skipped + sum(outcome.known_faults.values())
     if (unexplained := total(r"(\d+) (?:skipped|xfailed)", closing) - explained) > 0:
         outcome.skip(NO_REASON, unexplained)
-    outcome.failed_tests = re.findall(r"(?m)^(?:FAILED|ERROR) (.*)", summary)
     return outcome
 
 

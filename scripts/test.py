@@ -25,7 +25,7 @@ from pathlib import Path
 import gotests
 from commands import run
 from outcomes import ROOT, Outcome
-from tiers import Step, tiers
+from tiers import JOBS, Step, tiers
 
 LOGS = ROOT / "build" / "test"
 LISTED_FAILURES = 10  # of each step, at the end of a run
@@ -89,7 +89,7 @@ def run_in_phases(steps: Sequence[Step], jobs: int) -> Iterator[tuple[Step, Outc
     yield from run_together([step for step in runnable if step.compiles], 1)
 
 
-def report(step: Step, outcome: Outcome, logs: Path) -> None:
+def report(step: Step, outcome: Outcome, logs: Path, target: str = "test") -> None:
     """Writes the log of a step, and prints its counts, the reasons of its skips and its failures."""
     log = logs / f"{step.name}.log"
     log.write_text(outcome.log)
@@ -100,7 +100,7 @@ def report(step: Step, outcome: Outcome, logs: Path) -> None:
         print(f"  {count} failed as expected: {name}")
     if outcome.failed:
         print("\n".join(["", *outcome.failure, ""]))
-        print(f"whole log: {os.path.relpath(log)}; to run it alone: make test ONLY={step.name}\n")
+        print(f"whole log: {os.path.relpath(log)}; to run it alone: make {target} ONLY={step.name}\n")
     sys.stdout.flush()
 
 
@@ -139,21 +139,8 @@ def cost_since(began: tuple[float, float]) -> str:
     return f"{seconds - began[0]:.0f} s, in which the machine used {cpu - began[1]:.0f} CPU seconds"
 
 
-def main() -> int:
-    """Runs the named steps, or all steps of a tier."""
-    by_tier = tiers()
-    parser = argparse.ArgumentParser(description="Runs the steps of a tier of tests side by side.")
-    parser.add_argument("--tier", choices=by_tier, default="test")
-    # Tests often wait for timers, so one command for each core would leave cores idle.
-    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)) + 1, help="commands at a time")
-    parser.add_argument("names", nargs="*", metavar="STEP", help="of any tier")
-    arguments = parser.parse_args()
-    known = {step.name: step for steps in by_tier.values() for step in steps}
-    if unknown := [name for name in arguments.names if name not in known]:
-        parser.error(f"there is no step {', '.join(unknown)}; the steps are {', '.join(known)}")
-    if arguments.jobs < 1:
-        parser.error("the number of jobs must be at least 1")
-    chosen = [step for name, step in known.items() if name in arguments.names] or by_tier[arguments.tier]
+def prepare_process() -> None:
+    """Sets the signal handlers and the environment that the steps inherit."""
     # Steps have process groups of their own, so this process ends them. A handler for SIGINT also keeps the steps of
     # a background job from inheriting an ignored SIGINT: tests press Ctrl-C.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -162,6 +149,23 @@ def main() -> int:
     os.environ.setdefault("TEST_POISON_FREED_MEMORY", "1")  # see store/poison.go
     os.environ.setdefault("RAPID_SEED", "1")  # of the property tests in Go
     os.environ.setdefault("YR_BIN", str(ROOT / "build" / "yr"))  # or each Go package would run the build again
+
+
+def main() -> int:
+    """Runs the named steps, or all steps of a tier."""
+    by_tier = tiers()
+    parser = argparse.ArgumentParser(description="Runs the steps of a tier of tests side by side.")
+    parser.add_argument("--tier", choices=by_tier, default="test")
+    parser.add_argument("--jobs", type=int, default=JOBS, help="commands at a time")
+    parser.add_argument("names", nargs="*", metavar="STEP", help="of any tier")
+    arguments = parser.parse_args()
+    known = {step.name: step for steps in by_tier.values() for step in steps}
+    if unknown := [name for name in arguments.names if name not in known]:
+        parser.error(f"there is no step {', '.join(unknown)}; the steps are {', '.join(known)}")
+    if arguments.jobs < 1:
+        parser.error("the number of jobs must be at least 1")
+    chosen = [step for name, step in known.items() if name in arguments.names] or by_tier[arguments.tier]
+    prepare_process()
     began = clocks()
     build([step for step in chosen if not step.skip])
     print(f"The builds took {cost_since(began)}.\n", flush=True)

@@ -14,6 +14,7 @@ import gotests
 from commands import Command
 from outcomes import ROOT, read_go, read_gtest, read_pytest
 
+JOBS = len(os.sched_getaffinity(0)) + 1  # tests often wait for timers, so one command for each core leaves cores idle
 GO_SECONDS = 2400  # less than a command's timeout, so that Go names the test that hangs and prints its stacks
 STARTS_GOROUTINES = r"(?m)^\s*go [\w.]+\(|\.Go\(|\bAfterFunc\("
 # The tests of these folders are no unit tests: most run the binary.
@@ -22,6 +23,7 @@ GO_SLOWEST = ("pkg/durable/engine", "pkg/cluster", "agent/launch/pyenv", "agent/
 PYTHON_UNITS = ["sdk/python/tests/api", "sdk/python/tests/core", "sdk/python/tests/bench", "scripts"]
 TYPE_CHECKERS = "sdk/python/tests/api/test_types.py::test_a_checker_reports_exactly_the_wrong_lines"
 UPGRADE = "^TestLongAnUpgradeNodeByNodeLosesNothing$"
+LOST_NODE = "^TestNothingWaitsForANodeThatIsGone$"
 LAST_RELEASE = f"YR_TEST_RELEASED={ROOT}/build/releases/last/build/yr"  # `make last-release` builds it
 SDKS = ["scripts/setup.sh java", "scripts/cpp.sh build", "scripts/java.sh build"]
 
@@ -256,6 +258,7 @@ def long_steps() -> list[Step]:
         mixed.needing(*setup("containers")).with_last_release(),
         containers("containers-long", "-m", "long").needing(*setup("postgres", "nvidia-hook")).with_last_release(),
         old_kernel.needing(*SDKS, "make -C test languages"),
+        go_test("go-sdk-long", ["sdk/go/tests"], f"run={LOST_NODE}").under("env", "YR_LONG=1"),
         # cmd is left out, because its only goroutine calls os.Exit.
         # The test of aging compares allocations, which the detector changes.
         race("race-long", [*below("test/sim/", "sdk/go/"), *outside(*GO_END_TO_END)], "skip=^TestDays"),

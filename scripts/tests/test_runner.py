@@ -216,6 +216,7 @@ def test_the_go_tests_that_are_chosen_by_name_exist():
     assert set(tiers.GO_PROGRAMS) <= set(go_tests("test"))
     assert set(tiers.SLOW_UNDER_RACE) <= {test for package in gotests.packages() for test in go_tests(package)}
     assert tiers.UPGRADE.strip("^$") in go_tests("test/several")
+    assert tiers.LOST_NODE.strip("^$") in go_tests("sdk/go/tests")
 
 
 def collected_files(config):

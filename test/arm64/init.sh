@@ -30,5 +30,5 @@ if [[ -e counter ]]; then
 fi
 scripts/demo.sh installed
 python test/kernels/memory.py
-./kernel.test
-./store.test -test.short -test.timeout=10m -rapid.checks=3
+./kernel.test -test.v
+./store.test -test.v -test.short -test.timeout=10m -rapid.checks=3

@@ -21,4 +21,4 @@ ip address add 192.0.2.1/32 dev lo
 
 # shellcheck disable=SC1091 # run.sh writes it
 . ./arguments
-PYTHONPATH=containers /opt/venv/bin/python -m pytest -v --color=no --tb=short --durations=0 test_debian.py "$@" | cat
+PYTHONPATH=containers /opt/venv/bin/python -m pytest -v -rfEsx --color=no --tb=short --durations=0 test_debian.py "$@" | cat

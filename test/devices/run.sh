@@ -21,7 +21,7 @@ fi
 : >$report
 for transport in "${transports[@]}"; do
   log=build/device-tests-$transport.log
-  YR_TEST_TRANSPORT=${transport#socket} .venv/bin/python -m pytest -q -rfE test/devices | tee "$log" || status=1
+  YR_TEST_TRANSPORT=${transport#socket} .venv/bin/python -m pytest -q test/devices | tee "$log" || status=1
   echo "Tests on one machine, over $transport: $(tail -n 1 "$log")" >>$report
   grep -E '^(FAILED|ERROR) ' "$log" >>$report || true
 done

@@ -33,7 +33,7 @@ soak-nodes: build $(RELEASED) ## the tests of several nodes at full length, faul
 
 .PHONY: soak-keys
 soak-keys: setup ## the simulations of keys, of the homes of streams and of links, each with 200 seeds (SEEDS=n SEED=n)
-	$(call seeded,200) ./agent/keys ./agent/streams ./pkg/peer
+	$(call seeded,200) -v ./agent/keys ./agent/streams ./pkg/peer
 
 .PHONY: soak-durable
 soak-durable: setup ## records: a history under 1000 faults (FAULTS=n SEED=n) must be linearizable
