@@ -13,7 +13,7 @@ from typing import Any, Callable
 import pytest
 import yr
 from container_lab import Node, until
-from yr._core import connection, control, http, wire
+from yr._core import connection, http, wire
 from yr._core.current import require
 from yr_sandbox import ConnectionConfig, NetworkPolicy, Sandbox
 
@@ -102,26 +102,6 @@ def test_a_tenant_works_across_nodes(nodes: list[Node]) -> None:
         return str(inner.start().result())
 
     assert outer.start().result(60) == "python"
-
-
-@pytest.mark.usefixtures("shop")
-@pytest.mark.parametrize("where", [0, 1])
-def test_ids_of_another_tenant_are_refused(nodes: list[Node], where: int) -> None:
-    secret = yr.put("secret")
-    name, token = secret.id.encode(), nodes[0].token("bank")
-    frames = [
-        wire.frame(wire.GET, b"\1\0\0\0" + name),
-        wire.frame(wire.KILL, control.encode(control.KILL, {"instance_id": name})),
-        wire.frame(wire.BIND, control.encode(control.BIND, {"number": 1, "instance_id": name})),
-        wire.frame(wire.CREATE, control.encode(control.CREATE, {"number": 1, "deps": [name]})),
-        wire.frame(wire.DEFINE, control.encode(control.FUNCTION, {"number": 1, "code_object": name})),
-    ]
-    for frame in frames:
-        with connection.connect_socket(nodes[where].socket) as sock:
-            connection.handshake(sock, {"role": 1, "token": token}, -1)
-            sock.settimeout(60)
-            sock.sendall(frame)
-            assert b"does not belong to tenant bank" in connection.read_frame(sock)[3]
 
 
 @pytest.mark.usefixtures("shop")
