@@ -148,7 +148,7 @@ def test_threads_that_read_and_drop(node):
 
 @pytest.mark.long
 def test_a_full_disk_is_said_and_costs_nothing_that_was_made(node):
-    node("ds_worker.args.spill_size_limit=16777216")
+    node(spill=("values.ds_worker.spill=true", f"ds_worker.args.spill_size_limit={16 << 20}"))
     refs = []
     with pytest.raises(YRRuntimeError, match=r"4202.*nothing can be moved to disk.*for spilled objects are taken"):
         for k in range(4 * MEMORY):
