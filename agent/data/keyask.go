@@ -63,7 +63,7 @@ func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 	case *wirepb.KeyAsk_Latch:
 		s.latch(ask.Latch, time.Duration(m.GetTimeoutMs())*time.Millisecond, func(err error) { answer(&wirepb.KeyAnswer{}, err) })
 	case *wirepb.KeyAsk_List:
-		s.listKeys(s.namespace(flags), ask.List, answer)
+		s.listKeys(s.namespace(flags), ask.List, keyTimeout(m.GetTimeoutMs()), answer)
 	case *wirepb.KeyAsk_Stat:
 		s.statKeys(ask.Stat.GetKeys(), answer)
 	case *wirepb.KeyAsk_Update:
@@ -107,8 +107,8 @@ const (
 	maxListedKeys = 10_000
 )
 
-func (s *Session[W]) listKeys(tenant yr.Tenant, m *wirepb.KeyList, answer func(*wirepb.KeyAnswer, error)) {
-	q := &keys.List{Tenant: tenant, Prefix: m.GetPrefix(), Limit: defaultListed}
+func (s *Session[W]) listKeys(tenant yr.Tenant, m *wirepb.KeyList, timeout time.Duration, answer func(*wirepb.KeyAnswer, error)) {
+	q := &keys.List{Tenant: tenant, Prefix: m.GetPrefix(), Limit: defaultListed, Deadline: s.d.now.Add(timeout)}
 	if m.GetLimit() > 0 {
 		q.Limit = int(min(m.GetLimit(), maxListedKeys))
 	}

@@ -18,6 +18,8 @@ type homeState struct {
 	items  []byte
 	reads  recentReads
 
+	lastStoredRead int64 // ms: when a load, a scan or a listing last got something from the second level
+
 	sweep *deadline // the next scan for paged-out keys that have expired
 	swept yr.Slot   // the last slot that it has examined
 

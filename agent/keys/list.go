@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,6 +16,8 @@ type List struct {
 	Prefix []byte
 	Cursor uint64 // 0: from the beginning; else what the last answer said
 	Limit  int    // about how many
+	// Deadline ends the wait for a home that is still reading its second level. Zero: Patience from now.
+	Deadline time.Time
 }
 
 // Listed is one key of a list.
@@ -31,8 +34,55 @@ const visits = 20_000
 // listRetry is the pause, in ms, before a page is requested again because slots were moving.
 const listRetry = 50
 
-// listIncomplete is the Index of a codeNext item whose home may have left keys out.
+// listRetryLoading is that pause while a home loads its keys. This takes seconds, and each attempt slows it down.
+const listRetryLoading = 500
+
+// listIncomplete is the Index of a codeNext item whose home may have left keys out. Its Flags have the listProblem.
 const listIncomplete = 1
+
+// listProblem is why a page may lack keys. Homes send these numbers.
+type listProblem uint8
+
+const (
+	listComplete listProblem = iota
+	listMoving               // also all that a home up to 0.5.0 reports
+	listLoading
+	listNoLeader
+	listReadFailed
+	listUndecided
+	listHomeLost
+	listHomeSilent
+	listSlowRead
+)
+
+func (p listProblem) String() string {
+	switch p { //nolint:exhaustive // listMoving also stands for the problems of newer nodes
+	case listLoading:
+		return "a node is still loading its stored keys"
+	case listNoLeader:
+		return "a node that has some of the keys has had no answer from the leading master"
+	case listReadFailed:
+		return "a node could not read its stored keys"
+	case listUndecided:
+		return "a write or deletion of some of the keys is not confirmed yet"
+	case listHomeLost:
+		return "a node that has some of the keys was lost"
+	case listHomeSilent:
+		return "a node that has some of the keys did not answer"
+	case listSlowRead:
+		return "a node is still reading its stored keys"
+	}
+	return "some of the keys are moving between nodes"
+}
+
+// pageRequest is a List across its attempts.
+type pageRequest struct {
+	List
+	until int64 // ms: when it fails, unless a home reports progress
+	done  func(keys []Listed, next uint64, err error)
+
+	lastProblem listProblem // of the attempt before this one
+}
 
 // List finds keys. done is called once, with next = 0 when there are no more. An
 // answer may have fewer keys than asked for, even none, and still not be the last.
@@ -46,15 +96,15 @@ func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 		done(nil, 0, nil) // no key begins like that, and a "$" would name another tenant
 		return
 	}
-	own := *l
+	own := &pageRequest{List: *l, until: n.now + Patience.Milliseconds(), done: done}
 	own.Prefix = bytes.Clone(l.Prefix)
-	n.listPage(&own, n.clock.Add(Patience), done)
+	n.listPage(own)
 	n.settle()
 }
 
 // listPage asks all homes, and does so again until every slot had a home that serves it.
-func (n *Node) listPage(l *List, until time.Time, done func(keys []Listed, next uint64, err error)) {
-	prefix, own := l.Prefix, 0
+func (n *Node) listPage(l *pageRequest) {
+	prefix, own, done := l.Prefix, 0, l.done
 	if l.Tenant != "" && l.Tenant != yr.DefaultTenant {
 		own = len(l.Tenant) + 1
 		prefix = append(append([]byte(l.Tenant), '$'), prefix...)
@@ -70,13 +120,18 @@ func (n *Node) listPage(l *List, until time.Time, done func(keys []Listed, next 
 		return
 	}
 	homes := n.homes()
-	q := n.asking.ask(askList, yr.ID{}, len(homes), until, func(q *question) {
-		if q.lost && n.now+listRetry < n.millis(until) {
-			n.late.add(n.now+listRetry, func() { n.listPage(l, until, done) })
+	q := n.asking.ask(askList, yr.ID{}, len(homes), time.Time{}, func(q *question) {
+		again := n.now + listRetry
+		if q.problem == listLoading {
+			again = n.now + listRetryLoading
+		}
+		if q.problem != listComplete && again < l.until {
+			l.lastProblem = q.problem
+			n.late.add(again, func() { n.listPage(l) })
 			return
 		}
-		if q.lost {
-			done(nil, 0, yr.E("list", yr.Communication, "a node that has some of the keys was lost or did not answer; try again"))
+		if q.problem != listComplete {
+			done(nil, 0, yr.E("list", yr.Communication, "%s; try again", q.problem))
 			return
 		}
 		slot, begun := q.next>>48, q.next<<16 != 0
@@ -90,16 +145,46 @@ func (n *Node) listPage(l *List, until time.Time, done func(keys []Listed, next 
 		done(keys, q.next, nil)
 	})
 	if len(homes) == 0 {
-		q.lost = true
+		q.problem = listHomeLost
 		n.then(func() { n.asking.finish(q) })
 	}
 	q.next = yr.Slots << 48
-	q.limit = n.late.add(q.until, func() { q.lost = true; n.asking.finish(q) })
+	n.awaitPage(l, q, len(homes) == 1 && homes[0] == n.self)
 	limit := uint32(max(l.Limit/max(len(homes), 1), 1)) //nolint:gosec // positive
 	for _, to := range homes {
 		p := &part{question: q, to: to, count: 1}
 		p.items = wire.AppendKeyItem(nil, &wire.KeyItem{Key: prefix, Number: l.Cursor, Index: limit})
 		n.asking.send(p)
+	}
+}
+
+// awaitPage ends an attempt when no home has reported progress for Patience, or when the list's deadline has come.
+func (n *Node) awaitPage(l *pageRequest, q *question, isOnlyHome bool) {
+	unanswered := listHomeSilent
+	if isOnlyHome { // it can only be waiting for its second level
+		unanswered = listSlowRead
+	}
+	began := n.now
+	expire := func() {
+		if n.now-began <= listTime { // the homes have had no time to answer again
+			q.problem = cmp.Or(q.problem, l.lastProblem)
+		}
+		q.problem = cmp.Or(q.problem, unanswered)
+		n.asking.finish(q)
+	}
+	q.limit = n.late.add(l.until, expire)
+	q.progressed = func() {
+		if q.done == nil || l.Deadline.IsZero() {
+			return
+		}
+		until := n.now + Patience.Milliseconds()
+		if until > n.millis(l.Deadline) {
+			until, unanswered = n.millis(l.Deadline), listSlowRead
+		}
+		if until > l.until {
+			n.late.remove(q.limit)
+			l.until, q.limit = until, n.late.add(until, expire)
+		}
 	}
 }
 
@@ -117,14 +202,19 @@ func (n *Node) homes() (list []*peer) {
 	return list
 }
 
-// heardList takes the answer of one home.
+// heardList takes the answer of one home. An answer without items says that the home is making progress.
 func (q *question) heardList(items []byte) {
+	if len(items) == 0 {
+		q.progressed()
+	}
 	for len(items) > 0 {
 		var i wire.KeyItem
 		items = next(items, &i)
 		if i.Code == codeNext {
 			q.next = min(q.next, i.Number)
-			q.lost = q.lost || i.Index == listIncomplete
+			if i.Index == listIncomplete {
+				q.problem = cmp.Or(q.problem, listProblem(i.Flags), listMoving)
+			}
 			q.left--
 			continue
 		}

@@ -24,35 +24,77 @@ const (
 // listing is a page that a home is collecting. It proceeds in rounds, each of which may wait for the second level.
 type listing struct {
 	*asked
-	prefix   []byte
-	limit    int    // keys that are wanted
-	visited  int    // keys that were sorted or examined
-	next     uint64 // the first slot that is not listed
-	complete bool   // no key was left out
-	found    []Listed
+	prefix  []byte
+	limit   int    // keys that are wanted
+	visited int    // keys that were sorted or examined
+	next    uint64 // the first slot that is not listed
+	problem listProblem
+	found   []Listed
 	// unsure has keys that a pending write or deletion may add or remove. A request for each waits for the outcome.
 	unsure []Listed
 
 	width   int // slots that the next round may read from the second level
 	pending int // parts of this round that have not ended
+
+	progressReport *deadline
 }
 
 // runList lists keys of the slots that are at home here.
 func (n *Node) runList(a *asked) {
 	var q wire.KeyItem
 	next(a.items, &q)
-	n.listRound(&listing{asked: a, prefix: q.Key, limit: int(q.Index), next: q.Number >> 48, complete: true, width: 1})
+	l := &listing{asked: a, prefix: q.Key, limit: int(q.Index), next: q.Number >> 48, width: 1}
+	n.reportProgressLater(l)
+	n.listRound(l)
 }
+
+// reportProgress tells the asker to keep waiting if the second level has delivered something lately.
+func (n *Node) reportProgress(l *listing) {
+	if n.home.lastStoredRead != 0 && n.now-n.home.lastStoredRead <= 2*listTime {
+		n.reply(l.asked, 0, nil)
+	}
+}
+
+func (n *Node) reportProgressLater(l *listing) {
+	if n.secondLevel == nil {
+		return
+	}
+	l.progressReport = n.late.add(n.now+listTime, func() {
+		n.reportProgress(l)
+		n.reportProgressLater(l)
+	})
+}
+
+// fail notes that the page may lack keys, unless the problem is listComplete. The first problem counts.
+func (l *listing) fail(problem listProblem) { l.problem = cmp.Or(l.problem, problem) }
 
 func (l *listing) wantsMore() bool {
 	return l.next < yr.Slots && l.visited < visits && len(l.found)+len(l.unsure) < l.limit
 }
 
-// hasSameMap reports whether this node has the map of a listing. Otherwise the homes may disagree about their slots.
-func (n *Node) hasSameMap(l *listing) bool { return n.seats.isMember && l.Map == n.seats.version() }
+// checkMap fails a listing whose map this node does not have, because the homes may disagree about their slots.
+func (n *Node) checkMap(l *listing) {
+	if !n.seats.isMember || l.Map != n.seats.version() {
+		l.fail(listMoving)
+	}
+}
+
+// problemOf returns what keeps this node from listing a slot that is at home here.
+func (n *Node) problemOf(s *slot) listProblem {
+	switch {
+	case !s.open && s.loading:
+		return listLoading
+	case !s.open:
+		return listMoving
+	case !n.mayServe(s):
+		return listNoLeader
+	}
+	return listComplete
+}
 
 func (n *Node) listRound(l *listing) {
-	l.complete, l.pending = l.complete && n.hasSameMap(l), 1
+	n.checkMap(l)
+	l.pending = 1
 	n.replicas.promise.forget()
 	for ; l.wantsMore() && l.pending <= l.width; l.next++ {
 		at := yr.Slot(l.next) //nolint:gosec // below yr.Slots
@@ -60,7 +102,7 @@ func (n *Node) listRound(l *listing) {
 			n.replicas.promise.oweChanges(s)
 			n.listSlot(l, at)
 		} else if s.role == roleHome {
-			l.complete = false
+			l.fail(cmp.Or(n.problemOf(s), listMoving))
 		}
 	}
 	l.width = min(2*l.width, maxStoredLists)
@@ -69,7 +111,12 @@ func (n *Node) listRound(l *listing) {
 			n.replicas.promise.recalls = append(n.replicas.promise.recalls, r)
 		}
 	}
-	n.replicas.whenKnown(func(ok bool) { n.endListPart(l, ok) })
+	n.replicas.whenKnown(func(ok bool) {
+		if !ok {
+			l.fail(listUndecided)
+		}
+		n.endListPart(l)
+	})
 	n.replicas.promise.forget()
 }
 
@@ -90,13 +137,21 @@ func (n *Node) listSlot(l *listing, at yr.Slot) {
 	}
 	l.pending++
 	n.secondLevel.List(at, l.prefix, func(key []byte, r *Record) {
+		n.home.lastStoredRead = n.now
 		if !inTable[string(key)] {
 			r.Object = storedOnly
 			n.listKey(l, at, key, r, !n.records.mayBePagedOut(at, key) || n.hasExpired(r))
 		}
 	}, func(err error) {
 		n.turn()
-		n.endListPart(l, err == nil && n.hasSameMap(l) && n.mayServe(&n.slots[at]))
+		if err == nil {
+			n.home.lastStoredRead = n.now
+		} else {
+			l.fail(listReadFailed)
+		}
+		n.checkMap(l)
+		l.fail(n.problemOf(&n.slots[at]))
+		n.endListPart(l)
 		n.settle()
 	})
 }
@@ -114,13 +169,13 @@ func (n *Node) listKey(l *listing, at yr.Slot, key []byte, r *Record, unsure boo
 	}
 }
 
-func (n *Node) endListPart(l *listing, ok bool) {
-	l.complete, l.pending = l.complete && ok, l.pending-1
+func (n *Node) endListPart(l *listing) {
+	l.pending--
 	switch {
 	case l.pending > 0:
-	case l.complete && l.wantsMore() && n.now < l.at+listTime:
+	case l.problem == listComplete && l.wantsMore() && n.now < l.at+listTime:
 		n.listRound(l)
-	case l.complete && len(l.unsure) > 0:
+	case l.problem == listComplete && len(l.unsure) > 0:
 		n.confirmListed(l)
 	default:
 		n.replyList(l)
@@ -135,7 +190,9 @@ func (n *Node) confirmListed(l *listing) {
 	}
 	n.askExist(names, func(outcomes []Outcome) {
 		for _, o := range outcomes {
-			l.complete = l.complete && o.Code == yr.OK
+			if o.Code != yr.OK {
+				l.fail(listUndecided)
+			}
 			l.unsure[o.Index].Size = o.Number
 			l.found = append(l.found, l.unsure[o.Index])
 		}
@@ -145,6 +202,10 @@ func (n *Node) confirmListed(l *listing) {
 
 // replyList sends the keys up to the end of the slot in which the limit is reached. Only its last frame has a count.
 func (n *Node) replyList(l *listing) {
+	n.late.remove(l.progressReport)
+	if l.problem == listLoading {
+		n.reportProgress(l)
+	}
 	slices.SortStableFunc(l.found, func(a, b Listed) int { return cmp.Compare(a.at, b.at) })
 	var items []byte
 	for i, k := range l.found {
@@ -162,8 +223,8 @@ func (n *Node) replyList(l *listing) {
 		})
 	}
 	end := wire.KeyItem{Code: codeNext, Number: l.next << 48}
-	if !l.complete {
-		end.Index = listIncomplete
+	if l.problem != listComplete {
+		end.Index, end.Flags, end.Record = listIncomplete, uint8(l.problem), true
 	}
 	n.reply(l.asked, 1, wire.AppendKeyItem(items, &end))
 }

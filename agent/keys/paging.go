@@ -98,6 +98,7 @@ func (n *Node) scanSlot(at yr.Slot) {
 	scan := &slotScan{}
 	s.paged.scan, s.paged.nextExpiry = scan, math.MaxInt64
 	n.secondLevel.List(at, nil, func(key []byte, r *Record) {
+		n.home.lastStoredRead = n.now
 		if s.paged.scan != scan || !n.records.mayBePagedOut(at, key) {
 			return
 		}

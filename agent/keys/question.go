@@ -63,7 +63,7 @@ type question struct {
 	version  uint64 // of that value
 	listed   []Listed
 	next     uint64          // of a list
-	lost     bool            // a home of a list did not answer, or may have left keys out
+	problem  listProblem     // of a list
 	posed    uint64          // map with which it was asked first
 	unsaved  map[uint32]bool // keys that are bound, and wait for the second level
 	noSpace  error           // why the second level has refused a key for lack of space
@@ -71,6 +71,8 @@ type question struct {
 	done     func(*question)
 	until    int64 // ms: when the home is to answer with what there is
 	limit    *deadline
+
+	progressed func() // of a list: a home has reported progress
 }
 
 // part is what one home is asked.
@@ -551,7 +553,7 @@ func (as *asking) askAgain(lost *peer) {
 	for _, p := range parts {
 		delete(as.parts, p.number)
 		if p.What == askList {
-			p.lost = true
+			p.problem = listHomeLost
 			as.finish(p.question)
 			continue
 		}

@@ -325,6 +325,7 @@ func (n *Node) load(at yr.Slot) {
 	birth := s.gather
 	current := func() bool { return s.gather == birth && s.role == roleHome && !s.open }
 	n.secondLevel.Load(at, func(key []byte, r *Record) {
+		n.home.lastStoredRead = n.now
 		if !current() {
 			return
 		}

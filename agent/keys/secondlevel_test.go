@@ -19,6 +19,7 @@ type shelf struct {
 	broken    bool
 	slow      time.Duration // that a save takes in a simulated cluster
 	slowLoad  time.Duration // the same for loading a slot
+	slowNode  *member       // it needs half a minute more for its last slot than for its first
 	away      time.Time     // until then it does nothing in a simulated cluster
 	loadsNone bool          // loaded keys begin paged out
 	givenUp   []string
@@ -415,7 +416,11 @@ func (r *reach) Delete(key []byte, upTo uint64, done func()) {
 }
 
 func (r *reach) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done func(error)) {
-	r.m.w.after(r.m.w.shelf.slowLoad, func() { r.soon(func(s *shelf) { s.Load(slot, each, done) }) })
+	delay := r.m.w.shelf.slowLoad
+	if r.m == r.m.w.shelf.slowNode {
+		delay += 30 * time.Second * time.Duration(slot) / yr.Slots
+	}
+	r.m.w.after(delay, func() { r.soon(func(s *shelf) { s.Load(slot, each, done) }) })
 }
 
 func TestADeletionGoesOnAfterACrashOfItsHome(t *testing.T) {

@@ -483,7 +483,7 @@ class KVClient:
         A key that is created or deleted during the call may be listed or not.
 
         Raises:
-            RuntimeError: a node with some of the keys is unreachable.
+            RuntimeError: a node with some of the keys is unreachable, or has not loaded them within the timeout.
         """
         Validator.check_args_types([["prefix", prefix, str]])
         return ds.list_keys(self._client._connection, prefix)
