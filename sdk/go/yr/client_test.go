@@ -21,8 +21,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	flag.Parse()
 	if os.Getenv(examplesEnv) == "" { // TestExamples runs them
-		_ = flag.Set("test.skip", "^Example")
+		skip := "^Example"
+		if given := flag.Lookup("test.skip").Value.String(); given != "" {
+			skip += "|" + given
+		}
+		_ = flag.Set("test.skip", skip)
 	}
 	_ = os.Setenv(edition.Variable, string(edition.Newest))
 	m.Run()
