@@ -62,6 +62,10 @@ TEST(KeyValues, ThatCannotBeMappedAreNotMissing) {
     yr_bytes key = Borrow("unmapped");
     EXPECT_OK(Set(writer, Of(key), value));
 
+    // The sanitizer opens a pipe when it first checks an object's type. So a read and an error come first.
+    EXPECT_TRUE(Get(Driver(), Of(key)) == value);
+    EXPECT_NE(Set(writer, "", value), YR_OK);
+
     // The socket gets the last descriptor, so none is left for the segment.
     rlimit usual;
     ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &usual), 0);
