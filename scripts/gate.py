@@ -19,7 +19,6 @@ import time
 from collections.abc import Generator, Sequence
 from dataclasses import replace
 from pathlib import Path
-from test import prepare_process, report, run_in_phases, run_together
 
 import gate_checkout
 import gate_skips
@@ -28,6 +27,8 @@ from gate_record import FAILED, PASSED, RECORDS, Record, summary
 from gate_steps import HANG_SECONDS, Stage, stages
 from outcomes import SHOWN, Outcome
 from tiers import Step
+
+from test import prepare_process, report, run_in_phases, run_together
 
 # These variables choose other tests or other programs. make passes ONLY on to the targets in MAKEFLAGS too.
 NARROWING = ("YR_", "PYTEST_", "GTEST_", "RAPID_", "TEST_POISON_", "MAKEFLAGS", "MFLAGS", "MAKELEVEL", "MAKEOVERRIDES")
@@ -119,10 +120,10 @@ def run(chosen: Sequence[Stage], record: Record) -> None:
             record.save()
 
 
-def check(every: Sequence[Stage]) -> None:
+def check() -> None:
     """Exits unless this code has passed. A failure on a commit also outweighs the pass of an older one."""
     for commit in gate_checkout.with_same_code({folder.name for folder in RECORDS.glob("*")}):
-        verdict = Record(commit).verdict(every)
+        verdict = Record(commit).verdict(stages())
         if verdict == FAILED:
             sys.exit(f"A release needs a passed gate, but that of {commit[:12]} has failed. Commit a fix first.")
         if verdict == PASSED:
@@ -134,7 +135,7 @@ def check(every: Sequence[Stage]) -> None:
 def choose(every: Sequence[Stage], part: int | None, names: Sequence[str]) -> list[Stage]:
     """Returns the stages of a part, with only the named steps if there are names."""
     of_part = [stage for stage in every if part in (None, stage.part)]
-    known = dict.fromkeys(each.name for stage in of_part for each in (stage, *stage.steps))
+    known = dict.fromkeys(name for stage in of_part for name in (stage.name, *(step.name for step in stage.steps)))
     if unknown := [name for name in names if name not in known]:
         sys.exit(f"There is no step {', '.join(unknown)}. The steps are {', '.join(known)}.")
     return [
@@ -151,14 +152,16 @@ def main() -> int:
     parser.add_argument("--check", action="store_true", help="fail unless this code has passed the gate")
     parser.add_argument("names", nargs="*", metavar="STEP")
     arguments = parser.parse_args()
-    every, commit = stages(), gate_checkout.head()
+    commit = gate_checkout.head()
     if arguments.summary:
-        print(summary(Record(commit), every))
-        return int(Record(commit).verdict(every) != PASSED)
+        record, every = Record(commit), stages()
+        print(summary(record, every))
+        return int(record.verdict(every) != PASSED)
     require_unchanged([*gate_checkout.changed_files(commit), *gate_checkout.new_files()])
     if arguments.check:
-        check(every)
+        check()
         return 0
+    every = stages()
     chosen = choose(every, arguments.part, arguments.names)
     clear_environment()
     prepare_process()

@@ -25,9 +25,9 @@ def head() -> str:
 def changed_files(commit: str) -> list[str]:
     """Returns the tracked files that differ from a commit. Seeds that failed tests have appended do not count."""
     changed = git("diff", "--name-only", "--no-renames", commit, "--").splitlines()
-    if SEEDS in changed and (ROOT / SEEDS).exists():
-        if (ROOT / SEEDS).read_text().startswith(git("show", f"{commit}:{SEEDS}")):
-            changed.remove(SEEDS)
+    seeds = ROOT / SEEDS
+    if SEEDS in changed and seeds.exists() and seeds.read_text().startswith(git("show", f"{commit}:{SEEDS}")):
+        changed.remove(SEEDS)
     return changed
 
 
@@ -38,7 +38,7 @@ def new_files() -> list[str]:
 
 
 def with_same_code(candidates: Collection[str]) -> Iterator[str]:
-    """Yields those candidates that are HEAD, or an ancestor that differs from it only in documents. The newest is first."""
+    """Yields the candidates that are HEAD, or ancestors that differ from it only in documents, the newest first."""
     for commit in git("rev-list", "--topo-order", "HEAD").split():
         if commit in candidates:
             differing = git("diff", "--name-only", "--no-renames", commit, "HEAD", "--").splitlines()

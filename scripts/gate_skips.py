@@ -22,7 +22,7 @@ class AllowedSkip(NamedTuple):
 
 
 def allowed_skips() -> list[AllowedSkip]:
-    """Returns the lines of the file. Each paragraph must begin with a comment that says why its skips are acceptable."""
+    """Returns the lines of the file. Each paragraph must begin with a comment that says why it is acceptable."""
     allowed = []
     for paragraph in (ROOT / FILE).read_text().strip().split("\n\n"):
         for line in paragraph.splitlines():

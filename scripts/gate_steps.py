@@ -18,7 +18,7 @@ CORES = 2
 HANG_SECONDS = 4 * 3600  # the timeout of a target only ends what hangs, and a first run also installs much
 BUILD = ["scripts/setup.sh", "scripts/build.sh", "python3 scripts/gotests.py"]
 # A tier does not install or build this, and lets a few of the step's tests skip without it.
-AGAINST_SKIPS = {"dashboard": ["make -s docs"], "system": [*SDKS, *setup("llm")]}
+AGAINST_SKIPS = {"dashboard": ["make -s docs"], "java": setup("java21"), "system": [*SDKS, *setup("llm")]}
 
 
 @dataclass
@@ -104,7 +104,7 @@ def stages() -> list[Stage]:
     by_tier = {tier: [built(step) for step in steps] for tier, steps in tiers().items()}
     [mixed] = [step for step in by_tier["test-long"] if step.name == "mixed"]
     by_tier["test-long"].remove(mixed)
-    sdks = [*BUILD, *SDKS]
+    cpp, sdks = [*BUILD, *setup("cpp"), "scripts/cpp.sh build"], [*BUILD, *SDKS]
     pythons = [*sdks, *setup("pythons 3.9 3.10 3.11 3.12 3.13 3.14")]
     containers = [*sdks, *setup("containers", "multinode", "postgres", "nvidia-hook")]
     return [
@@ -113,7 +113,7 @@ def stages() -> list[Stage]:
         Stage("test", 1, 6, by_tier["test"]),  # measured
         Stage("test-more", 1, 26, by_tier["test-more"]),  # measured
         Stage("test-long", 1, 60, by_tier["test-long"]),  # measured
-        alone(1, 2, make("test-downstream", read_pytest, needs=sdks)),  # measured
+        alone(1, 2, make("test-downstream", read_pytest, needs=cpp)),  # measured
         alone(1, 1, make("test-s3", read_go_text)),
         alone(1, 3, make("test-ml", read_pytest)),
         alone(1, 3, make("test-slurm", read_pytest)),
@@ -134,6 +134,6 @@ def stages() -> list[Stage]:
             (15, make("test-cgroup2", read_pytest, needs=[*BUILD, *setup("containers", "qemu")])),
             (12, make("test-containers", read_pytest, needs=containers).with_last_release()),
             (10, make("test-llm", read_pytest, needs=[*BUILD, *setup("llm")])),
-            (8, make("test-devices", read_pytest_runs, needs=[*sdks, *setup("nixl")]).with_last_release()),
+            (8, make("test-devices", read_pytest_runs, needs=[*cpp, *setup("nixl")]).with_last_release()),
         ),
     ]

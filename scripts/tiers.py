@@ -254,7 +254,7 @@ def long_steps() -> list[Step]:
         faults.with_last_release(),
         go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus)", "timeout=30m", variant="long"),
         python.with_last_release(),
-        nixl.needing(*SDKS, *setup("nixl"), "make -C test devices nixl"),
+        nixl.needing(*SDKS, *setup("nixl"), "make -C test devices nixl").with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),
         containers("containers-long", "-m", "long").needing(*setup("postgres", "nvidia-hook")).with_last_release(),
         old_kernel.needing(*SDKS, "make -C test languages"),

@@ -169,7 +169,9 @@ def test_steps_run_side_by_side_and_are_summed_up(tmp_path, capsys):
     assert "):\n  make test-long: faults installs\n" in printed
     assert "  3 skipped: needs root\n" in printed
     assert "make test ONLY=writer" in printed
-    assert printed.endswith("\nFailed:\n  writer: a.py::test_sum\n\n3 passed, 1 failed, 3 skipped, 0 failed as expected\n")
+    assert printed.endswith(
+        "\nFailed:\n  writer: a.py::test_sum\n\n3 passed, 1 failed, 3 skipped, 0 failed as expected\n"
+    )
     assert "2 passed" in (tmp_path / "reader.log").read_text()
 
 

@@ -68,12 +68,13 @@ def run_waiters(node, threads: str, interrupts: str) -> None:
 
 
 def java_with_virtual_threads(default: str) -> Path:
-    for java in (Path(shutil.which(default) or default).resolve(), *sorted(Path("/usr/lib/jvm").glob("*/bin/java"))):
+    installed = [*sorted(Path("/usr/lib/jvm").glob("*/bin/java")), ROOT / "build/tools/java21/lib/jvm/bin/java"]
+    for java in (Path(shutil.which(default) or default).resolve(), *installed):
         release = java.parents[1] / "release"
         version = release.exists() and re.search(r'JAVA_VERSION="(\d+)', release.read_text())
         if version and int(version[1]) >= 21:
             return java
-    pytest.skip("virtual threads need Java 21; name one with YR_TEST_JAVA")
+    pytest.skip("virtual threads need Java 21; type `scripts/setup.sh java21`, or name one with YR_TEST_JAVA")
 
 
 @pytest.mark.parametrize("threads", ["platform", "virtual"])
