@@ -124,6 +124,7 @@ def stages() -> list[Stage]:
         alone(1, 4, make("soak-durable", read_go_text)),
         alone(2, 10, make("soak-sim", read_go_text)),
         alone(2, 4, make("soak-keys", read_go_text, "SEEDS=40")),
+        alone(2, 30, make("soak-trees", read_go_text, "MINUTES=25", "COVER=1")),
         side_by_side(
             "long-targets",
             2,

@@ -210,6 +210,7 @@ def more_steps() -> list[Step]:
     system = go_test("system", ["test", "test/mixed", *below("test/harness/")], f"skip={any_of(GO_PROGRAMS)}")
     return [
         go_test("nodes", ["test/several"]),
+        go_test("trees", ["test/mixed"], "run=^TestTrees$", variant="long"),
         suite("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
         suite("tasks", "test/tasks").needing(*setup("multinode")),
         system.needing(*setup("multinode")),  # not beside `nodes`, because both run several tests at a time
@@ -253,6 +254,7 @@ def long_steps() -> list[Step]:
     return [
         faults.with_last_release(),
         go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus)", "timeout=30m", variant="long"),
+        go_test("trees-known", ["test/mixed"], "run=^TestTreesOfKnownFaults$", "parallel=4", variant="long"),
         python.with_last_release(),
         nixl.needing(*SDKS, *setup("nixl"), "make -C test devices nixl").with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),

@@ -49,7 +49,11 @@ var knownFaults = []knownFault{
 	}},
 
 	{name: "full-memory-repeats-task", matches: func(f failure) bool {
-		return f.Fills() && f.Symptom == tree.Repeat && f.step().Start.Kind == tree.Task
+		// If the task's work is in a step, its attempts add nothing to the journal.
+		repeatsStep := f.Symptom == tree.Hang && f.hasWork(func(w *tree.Work, _ []*tree.Work) bool {
+			return w.Kind == tree.Task && (w.PauseMS > 0 || len(w.Steps) > 0)
+		})
+		return f.Fills() && (repeatsStep || f.Symptom == tree.Repeat && f.step().Start.Kind == tree.Task)
 	}},
 	{name: "full-node-cannot-read", matches: func(f failure) bool {
 		return f.Fills() && f.isRefusal() && f.Operation == "read" && f.step().Hold != nil

@@ -15,8 +15,8 @@ else
 seeded = YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,$(1))) CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0
 
 .PHONY: soak-faults
-soak-faults: ## the default: keys, durable, sim and mixed, each also after a failure of the one before
-	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-mixed
+soak-faults: ## the default: keys, durable, sim, mixed and trees, each also after a failure of the one before
+	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-mixed soak-trees
 
 .PHONY: soak-calls
 soak-calls: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
@@ -49,8 +49,8 @@ soak-mixed: build sdks $(RELEASED) ## programs that mix all features on real nod
 	YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(call seeded,4) -tags long -v ./test/mixed -run TestMixed
 
 .PHONY: soak-trees
-soak-trees: build ## generated trees of work on real nodes, for MINUTES (20) (SEED=n; FAULTS=0: without faults; PROGRAM=FILE: only that)
-	YR_TREE_MINUTES=$(or $(MINUTES),20) YR_TREE_FAULTS=$(FAULTS) YR_TREE=$(abspath $(PROGRAM)) \
+soak-trees: build ## generated trees of work on real nodes for MINUTES (20) (SEED=n; FAULTS=0: none; COVER=1: with coverage; PROGRAM=FILE)
+	YR_TREE_MINUTES=$(or $(MINUTES),20) YR_TREE_FAULTS=$(FAULTS) YR_TREE=$(abspath $(PROGRAM)) $(if $(COVER),scripts/coverage.sh) env \
 		$(call seeded,1) -tags long -v ./test/mixed -run '^$(if $(PROGRAM),TestOneTree,TestTrees)$$'
 
 endif

@@ -45,13 +45,13 @@ def perform(place: Place, given: Any) -> Any:
     work, earlier = place.work, place.count_start()
     step, _, stage = place.path.rsplit(".", 2)
     number = None
+    while work.cancelled:
+        time.sleep(POLL_SECONDS)
     with place.recording_errors("read"):
         if stage != "0":
             number = data.decode(place._replace(path=f"{place.path[:-1]}{int(stage) - 1}"), given, work.output)
         else:
             number = data.decode(place, yr.kv_read(place.name, 0) if work.via == "key" else given, work.input)
-    while work.cancelled:
-        time.sleep(POLL_SECONDS)
     if work.computes:
         _with_lock.usleep(work.pause_ms * 1000)
     else:

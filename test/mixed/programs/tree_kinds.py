@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import http.client
 import json
 import os
@@ -182,7 +183,11 @@ def deploy(place: Place, steps: list[Fields]) -> None:
     """Deploy the service and register the actors of a driver's tenant, if the driver's steps use them."""
     text = json.dumps(steps)
     if '"kind": "service"' in text:
-        command(place, "deploy", f"{Path(place.run.code, 'tree_kinds.py')}:handler", "--name", SERVICE)
+        with Path(place.folder, f"deployed-{place.tenant}").open("a") as mark:
+            fcntl.flock(mark, fcntl.LOCK_EX)  # Of two deployments at once, one is refused.
+            if not os.fstat(mark.fileno()).st_size:
+                command(place, "deploy", f"{Path(place.run.code, 'tree_kinds.py')}:handler", "--name", SERVICE)
+                mark.write("yes")
     if '"kind": "actor"' in text:
         actors.register(TreeActor)
 
