@@ -207,7 +207,7 @@ def quick_steps() -> list[Step]:
 
 
 def more_steps() -> list[Step]:
-    system = go_test("system", ["test", "test/mixed", *below("test/harness/")], f"skip={any_of(GO_PROGRAMS)}")
+    system = go_test("system", ["test", *below("test/mixed/", "test/harness/")], f"skip={any_of(GO_PROGRAMS)}")
     return [
         go_test("nodes", ["test/several"]),
         go_test("trees", ["test/mixed"], "run=^TestTrees$", variant="long"),
