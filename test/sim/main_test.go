@@ -4,7 +4,9 @@ package sim
 // of synctest must not pass to the next; and a daemon's panic or deadlock should be reported with its seed.
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -41,21 +43,38 @@ func simulate(t *testing.T, again string, f func(t *testing.T), variables ...str
 		runBubble(t, dir, f)
 	}
 	t.Parallel()
-	dir, err := os.MkdirTemp(scratchDir(), "yr-sim-") //nolint:usetesting // it is kept after a failure
+	dir, err := os.MkdirTemp(scratchDir(), "yr-sim-") //nolint:usetesting // it must be in memory
 	require.NoError(t, err)
+	inUse := removeAfterUse(t, dir)
 	process := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	// With one thread, no time is lost in waking others, and runs of one seed differ less.
 	process.Env = append(os.Environ(), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400", store.PoisonVariable+"=1")
 	process.Env = append(process.Env, variables...)
+	process.ExtraFiles = []*os.File{inUse}
+	_, err = process.StdinPipe() // it ends with this process
+	require.NoError(t, err)
 	output, err := process.CombinedOutput()
-	defer os.RemoveAll(dir)
 	if err == nil {
 		t.Log(lastLine(string(output)))
 		return
 	}
-	logs, _ := os.MkdirTemp("", "yr-sim-logs-") //nolint:usetesting // likewise
+	logs, _ := os.MkdirTemp("", "yr-sim-logs-") //nolint:usetesting // it is kept after a failure
 	require.NoError(t, os.CopyFS(logs, os.DirFS(filepath.Join(dir, "logs"))))
 	t.Fatalf("%v\n%s\nlogs: %s\nagain: %s", err, output, logs, again)
+}
+
+// removeAfterUse starts a process that removes dir when every process has closed the returned pipe. So the directory is
+// also removed if the test times out or is killed.
+func removeAfterUse(t *testing.T, dir string) (inUse *os.File) {
+	closed, inUse, err := os.Pipe()
+	require.NoError(t, err)
+	defer closed.Close()
+	remover := exec.Command("sh", "-c", `read -r _; rm -rf -- "$0"`, dir)
+	remover.Stdin = closed
+	remover.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a signal to the test's process group spares it
+	require.NoError(t, remover.Start())
+	t.Cleanup(func() { require.NoError(t, errors.Join(inUse.Close(), remover.Wait())) })
+	return inUse
 }
 
 // scratchDir prefers a file system in memory, where a sync takes no real time.
@@ -78,7 +97,11 @@ func runBubble(t *testing.T, dir string, f func(t *testing.T)) {
 		require.NoError(t, err)
 		require.NoError(t, pprof.StartCPUProfile(file))
 	}
-	syscall.Umask(0o077)     // copies of a node's private directories stay private
+	syscall.Umask(0o077) // copies of a node's private directories stay private
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		os.Exit(1) // the test's process is gone
+	}()
 	var seconds atomic.Int64 // virtual
 	go func() {
 		for last := int64(-1); seconds.Load() != last; time.Sleep(stallTimeout) {

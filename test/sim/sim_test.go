@@ -26,10 +26,16 @@ func setting(name string, fallback uint64) uint64 {
 // simulateSeeds runs a simulation for each seed that the package seeds chooses.
 func simulateSeeds(t *testing.T, fixed int, f func(t *testing.T, seed uint64)) {
 	name := t.Name()
-	seeds.Run(t, fixed, func(t *testing.T, seed uint64) {
+	run := func(t *testing.T, seed uint64) {
 		variable := fmt.Sprint("YR_SEED=", seed)
 		simulate(t, variable+" go test ./test/sim -run "+name, func(t *testing.T) { f(t, seed) }, variable)
-	})
+	}
+	if os.Getenv(dirVariable) == "" {
+		seeds.Run(t, fixed, run)
+		return
+	}
+	seed := setting("YR_SEED", defaultSeed) // only the parent process records a seed that fails
+	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, seed) })
 }
 
 func TestFaults(t *testing.T) {
