@@ -426,7 +426,7 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	pid := 0
 	if from.container != nil {
 		pid, err = admitContained(c, h.Type, from.container)
-	} else if from.tenant != "" { // the socket's permissions decide
+	} else if from.tenant != "" && c.Local() { // the socket's permissions decide
 		pid, _, err = c.Peer()
 	} else if c.Local() {
 		pid, err = a.admit(c)
