@@ -31,7 +31,7 @@ func newActorLoad(s *simulation) *actorLoad {
 		"classes": []any{map[string]any{"name": "List", "actions": []string{"add", "relay"}, "idle": 60, "attempts": 100}},
 	}
 	s.confirm("the actor class is registered", func(ctx context.Context) error {
-		return s.outside.request(ctx, s.anyNode(), http.MethodPut, "/actors", classes, nil)
+		return s.user.request(ctx, s.anyNode(), http.MethodPut, "/actors", classes, nil)
 	})
 	return &actorLoad{simulation: s, sent: map[string][]int{}, positions: map[string]map[int]int{}}
 }
@@ -39,7 +39,7 @@ func newActorLoad(s *simulation) *actorLoad {
 func (l *actorLoad) operate(ctx context.Context, number int) error {
 	actor, position := fmt.Sprint("list-", l.random.intN(actorCount)), -1
 	send := func(action string, reply any) error {
-		return l.outside.request(ctx, l.anyNode(), http.MethodPost, "/actors/List/"+actor+"/"+action, number, reply)
+		return l.user.request(ctx, l.anyNode(), http.MethodPost, "/actors/List/"+actor+"/"+action, number, reply)
 	}
 	var err error
 	recipients := []string{actor}
@@ -80,7 +80,7 @@ func (l *actorLoad) verify() {
 	for actor, sent := range l.sent {
 		var list []int
 		l.confirm("actor "+actor+" has all acknowledged messages", func(ctx context.Context) error {
-			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, "/actors/List/"+actor+"/get_state", nil, &list); err != nil {
+			if err := l.user.request(ctx, l.anyNode(), http.MethodPost, "/actors/List/"+actor+"/get_state", nil, &list); err != nil {
 				return err
 			}
 			if at := slices.IndexFunc(sent, func(number int) bool { return !slices.Contains(list, number) }); at >= 0 {

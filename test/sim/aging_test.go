@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"yr/pkg/edition"
 )
 
 const (
@@ -24,8 +22,6 @@ func TestDaysLeaveNothingBehind(t *testing.T) { compareAges(t, 4, 12) }
 func compareAges(t *testing.T, youngDays, oldDays int) {
 	simulate(t, "go test -tags long ./test/sim -run "+t.Name(), func(t *testing.T) {
 		c := startAging(t)
-		_, err := c.founder.current().run.Membership().RaiseEdition(t.Context(), edition.Newest, false) // or tenants keep their names
-		check(err)
 		young, old := c.censusOn(youngDays), c.censusOn(oldDays)
 		var leaks []string
 		for _, f := range old.grownSince(young) {

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 
@@ -24,10 +26,28 @@ var errNoNode = errors.New("no node is open")
 
 var authority = certs.PinOf(token)
 
-type client struct{ http http.Transport }
+type client struct {
+	http     http.Transport
+	token    string // empty: the socket says who asks
+	isSocket bool   // it connects to a Unix socket, without TLS
+}
 
+// newClient returns an administrator's client.
 func newClient(p *process) *client {
-	return &client{http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 8, TLSClientConfig: authority.Client()}}
+	return &client{
+		http: http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 8, TLSClientConfig: authority.Client()}, token: token,
+	}
+}
+
+// newClient returns a client of the API socket beside the worker's own socket.
+func (w *worker) newClient() *client {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return w.dial(ctx, "unix", filepath.Join(filepath.Dir(w.socket), "api.sock"))
+	}
+	if w.socket == w.node.current().parent.plan.Dir.Socket() { // the kernel cannot name the user of a simulated connection
+		return newClient(w.process)
+	}
+	return &client{http: http.Transport{DialContext: dial, MaxIdleConnsPerHost: 8}, isSocket: true}
 }
 
 // request sends and receives JSON. A header is "Name: value". An error that the node answers with has its code.
@@ -41,10 +61,12 @@ func (c *client) request(ctx context.Context, to *node, method, path string, bod
 	}
 	r, err := http.NewRequestWithContext(ctx, method, "http://"+to.address()+path, bytes.NewReader(text))
 	check(err)
-	if to.cluster.chosen.tls {
+	if to.cluster.chosen.tls && !c.isSocket {
 		r.URL.Scheme = "https"
 	}
-	r.Header.Set("Authorization", "Bearer "+token)
+	if c.token != "" {
+		r.Header.Set("Authorization", "Bearer "+c.token)
+	}
 	for _, header := range headers {
 		name, value, _ := strings.Cut(header, ": ")
 		r.Header.Set(name, value)
@@ -83,8 +105,12 @@ type program struct {
 
 func (n *node) startProgram(p *parent) *program {
 	started := &program{process: n.spawn(p.ctx), node: n, socket: p.plan.Dir.Socket(), open: make(chan struct{})}
+	options := sdk.Options{Node: started, Edition: string(n.cluster.chosen.edition())}
+	if n.cluster.chosen.tenant != "" {
+		options.Token = n.cluster.user.token
+	}
 	go func() {
-		started.sdk, started.err = sdk.Open(started.ctx, sdk.Options{Node: started})
+		started.sdk, started.err = sdk.Open(started.ctx, options)
 		close(started.open)
 		if started.err != nil {
 			started.end()

@@ -17,9 +17,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"yr/agent"
 	"yr/gateway/httpapi"
 	"yr/master"
 	"yr/pkg/cluster/inprocess"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -34,10 +36,11 @@ type simulation struct {
 	net       *network
 	registry  *inprocess.KV
 	outside   *client  // on a machine that no fault touches
+	user      *client  // like outside, with the token of the chosen tenant if there is one
 	etcd      *machine // nil: the masters have the registry
 	cloud     *cloud   // nil: there is no node pool
 	settings  []string // of every node; they replace the defaults
-	chosen    choices  // zero outside of TestFaults
+	chosen    choices
 	calendar  calendar
 	requests  tally // to the records and the registry
 	ledger    ledger
@@ -63,6 +66,7 @@ func startCluster(t *testing.T, seed uint64, masters, agents int, options ...fun
 		calendar: newCalendar(),
 		registry: inprocess.New(), idle: make(chan struct{}, 1),
 	}
+	atEnd = s.checkInvariants
 	check(os.Mkdir(s.logDir(), 0o700))
 	var err error
 	s.trace, err = os.Create(filepath.Join(s.logDir(), "trace.log"))
@@ -82,7 +86,20 @@ func startCluster(t *testing.T, seed uint64, masters, agents int, options ...fun
 		}
 	}
 	s.awaitHealthy()
+	s.user = s.outside
+	if s.chosen.tenant != "" {
+		s.user = newClient(s.net.addMachine().spawn(context.Background()))
+		s.user.token = s.issueToken(s.chosen.tenant)
+	}
 	return s
+}
+
+// issueToken returns a developer's token that never expires.
+func (s *simulation) issueToken(tenant yr.Tenant) string {
+	var issued tokens.Issued
+	request := tokens.Request{Tenant: tenant, Role: tokens.Developer, TTL: new(int64)}
+	check(s.outside.request(s.t.Context(), s.founder, http.MethodPost, "/yr/v1/tokens", request, &issued))
+	return issued.Text
 }
 
 func (s *simulation) logDir() string { return filepath.Join(s.dir, "logs") }
@@ -228,6 +245,17 @@ func (s *simulation) health() error {
 
 func (s *simulation) awaitHealthy() {
 	s.eventually("the cluster is healthy", recoveryTimeout, s.health)
+}
+
+// checkInvariants has every open daemon verify its tables and its store.
+func (s *simulation) checkInvariants() {
+	for _, n := range s.all() {
+		if run := n.current().run; run != nil && run.open.Load() {
+			if err := run.Node().(*agent.Agent).Check(); err != nil {
+				s.violationf("an invariant of %s is broken: %v", n.name, err)
+			}
+		}
+	}
 }
 
 // eventually tries until it succeeds, and ends the test after the timeout.

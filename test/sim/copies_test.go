@@ -337,7 +337,7 @@ func TestAValueOutlivesTwoTakeovers(t *testing.T) {
 	}
 }
 
-// Results lease most of the holder's memory and fill little of it, before the writer's failure is noticed.
+// Buffers lease most of the holder's memory and fill little of it, before the writer's failure is noticed.
 func TestMostlyEmptySlabsDoNotDisplaceTheLastCopy(t *testing.T) {
 	scenario(t, 1, 2, func(t *testing.T, l *load) {
 		ctx, writer, holder := t.Context(), l.all()[1], l.all()[2]
@@ -351,9 +351,19 @@ func TestMostlyEmptySlabsDoNotDisplaceTheLastCopy(t *testing.T) {
 		for number := range keptObjects {
 			check(results.create(ctx, number, l.founder, holder))
 		}
-		if counters, err := holder.counters(ctx); counters["spilled_bytes_total"] == 0 {
-			l.violationf("the results have not made the holder free memory: %v", err)
-		}
+		check(holder.withKeys(func(ctx context.Context, d *datasystem.Client) error {
+			for size := 32 << 20; ; size = 1 << 20 {
+				buffer, err := d.Create(ctx, "unwritten", size)
+				if err != nil {
+					return fmt.Errorf("the holder has spilled no result: %w", err)
+				}
+				defer buffer.Discard()
+				time.Sleep(50 * time.Millisecond)
+				if counters, err := holder.counters(ctx); counters["spilled_bytes_total"] > 0 || err != nil {
+					return err
+				}
+			}
+		}))
 		writer.restart()
 		readLargeValues(ctx, l.founder)
 	})

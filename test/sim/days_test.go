@@ -46,9 +46,12 @@ type agingCluster struct {
 	endless, sleeper tasks.ID
 }
 
-func startAging(t *testing.T) *agingCluster {
+func startAging(t *testing.T, options ...func(*simulation)) *agingCluster {
 	runtime.MemProfileRate = heapSampleRate
 	c := &agingCluster{cloud: startCloud(t, 1, 1, 100*time.Millisecond, func(c *cloud) {
+		for _, apply := range options {
+			apply(c.simulation)
+		}
 		c.pool.IdleTime = time.Second
 		c.settings = []string{`values.log_level="ERROR"`} // each log file has a goroutine that only ends with the process
 	})}

@@ -31,6 +31,8 @@ type nodeHistory struct {
 	died      time.Time // when it was last seen dead
 	crashed   time.Time // when its daemon was last seen gone
 	disturbed time.Time // when it was last seen gone, paused or cut off
+
+	lackedMemory time.Time // when the test last demanded more than was free
 }
 
 type slotHistory struct {
@@ -152,7 +154,7 @@ func (d *deaths) observeMap(m *yr.SlotMap) {
 // slotDiedSince reports whether both nodes that had a key's slot were dead at some time since then.
 func (s *simulation) slotDiedSince(key string, since time.Time) (died bool) {
 	s.observe(func(d *deaths) {
-		h := &d.slots[yr.SlotOf("", []byte(key))]
+		h := &d.slots[yr.SlotOf(s.chosen.tenant, []byte(key))]
 		died = h.allDead() || !h.lost.Before(since)
 	})
 	return died
@@ -171,6 +173,12 @@ func (n *node) diedSince(since time.Time) (died bool) {
 func (n *node) disturbedSince(since time.Time) (disturbed bool) {
 	n.cluster.observe(func(d *deaths) { disturbed = since.Sub(d.of(n.name).disturbed) < returnTimeout })
 	return disturbed
+}
+
+// lackedMemorySince reports whether the test has demanded the node's memory since then.
+func (n *node) lackedMemorySince(since time.Time) (lacked bool) {
+	n.cluster.observe(func(d *deaths) { lacked = !d.of(n.name).lackedMemory.Before(since) })
+	return lacked
 }
 
 // daemonEndedSince reports whether the node's daemon has crashed, or has ended in another way, since then.

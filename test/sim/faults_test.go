@@ -80,6 +80,7 @@ func (l *load) inject(seed uint64, count int) {
 		}
 		running.Wait()
 		l.awaitHealthy()
+		l.checkInvariants()
 		finishOrdinaryWork()
 		l.keys.checkOldKeys()
 		time.Sleep(r.between(0, time.Second))

@@ -31,7 +31,7 @@ func itemBytes(number, index int) []byte {
 }
 
 // generate runs the only generator, as a function or a method. Its argument is the number for itemBytes.
-func (w *worker) generate(d *delivery, args arguments) (wire.Value, error) {
+func (w *worker) generate(d *delivery, args arguments) (result, error) {
 	progress := make(chan uint64, 1024)
 	w.mu.Lock()
 	w.generators[d.ID] = progress
@@ -41,12 +41,12 @@ func (w *worker) generate(d *delivery, args arguments) (wire.Value, error) {
 		sleep(w.ctx, w.net.random.between(0, 5*time.Millisecond))
 		data, err := portable.AppendSerialized(nil, itemBytes(argument[int](args, 0), int(given)), nil)
 		check(err)
-		item, err := w.write(d.ID, data)
+		item, err := w.write(data)
 		if err != nil {
 			return item, err
 		}
 		w.mu.Lock()
-		w.sendResult(wire.AppendItem(nil, d.Corr, d.ID, given, &item))
+		w.sendResult(wire.AppendItem(nil, d.Corr, d.ID, given, &item.Value), item)
 		w.mu.Unlock()
 		given++
 		for len(progress) > 0 || d.window > 0 && given-min(given, taken) >= uint64(d.window) {
@@ -54,15 +54,15 @@ func (w *worker) generate(d *delivery, args arguments) (wire.Value, error) {
 			case count := <-progress:
 				taken = max(taken, count)
 			case <-w.ctx.Done():
-				return item, w.ctx.Err()
+				return result{}, w.ctx.Err()
 			}
 		}
 	}
 	if taken == wire.TakesAgain {
-		return wire.Value{}, yr.E("generator", yr.Communication, "the node has ended this run")
+		return result{}, yr.E("generator", yr.Communication, "the node has ended this run")
 	}
 	count, err := portable.AppendSerialized(nil, given, nil)
-	return wire.Value{Kind: wire.Inline, Data: count}, err
+	return result{Value: wire.Value{Kind: wire.Inline, Data: count}}, err
 }
 
 func (w *worker) handleTaken(body []byte) {

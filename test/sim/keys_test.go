@@ -80,7 +80,7 @@ type holders struct {
 	copies map[*node]valueCopy
 }
 
-// valueCopy is a reader's copy of a large value. It does not survive a crash of its daemon.
+// valueCopy is a reader's copy of a large value. It does not survive a crash of its daemon, or a lack of memory.
 type valueCopy struct {
 	arrived time.Time // when the read that made the copy ended
 	read    time.Time // when the last read began
@@ -88,7 +88,7 @@ type valueCopy struct {
 
 func (h holders) hasCopy(n *node) bool {
 	c, ok := h.copies[n]
-	return ok && !n.diedSince(c.read) && !n.daemonEndedSince(c.read)
+	return ok && !n.diedSince(c.read) && !n.daemonEndedSince(c.read) && !n.lackedMemorySince(c.read)
 }
 
 func (h holders) noteRead(n *node, began time.Time) {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -24,7 +25,12 @@ func (l *launcher) Start(spec launch.Spec) {
 		go l.options.OnStarted(spec.Worker, 0, yr.E("start worker", yr.Finalized, "the daemon has ended"))
 		return
 	}
-	w := &worker{process: l.parent.spawn(l.parent.ctx), node: l.node, spec: spec, pid: int(lastPID.Add(1)), socket: l.options.Socket}
+	socket, err := l.options.SocketOf(spec.Tenant)
+	check(err)
+	w := &worker{
+		process: l.parent.spawn(l.parent.ctx), node: l.node, spec: spec, pid: int(lastPID.Add(1)),
+		socket: cmp.Or(socket, l.options.Socket),
+	}
 	l.parent.mu.Lock()
 	l.parent.workers[spec.Worker] = w
 	l.parent.mu.Unlock()

@@ -37,6 +37,9 @@ const (
 // extraVirtualSeconds raises maxVirtualSeconds for a long simulation.
 var extraVirtualSeconds atomic.Int64
 
+// atEnd runs after the test's function. A process has at most one cluster, which sets it.
+var atEnd = func() {}
+
 // simulate runs f on virtual time. again is the command that repeats the test.
 func simulate(t *testing.T, again string, f func(t *testing.T), variables ...string) {
 	if dir := os.Getenv(dirVariable); dir != "" {
@@ -121,6 +124,7 @@ func runBubble(t *testing.T, dir string, f func(t *testing.T)) {
 			}
 		}()
 		f(t)
+		atEnd()
 		pprof.StopCPUProfile()
 		os.Exit(0) // with the race detector, the status is 66 if there was a race
 	})

@@ -16,7 +16,7 @@ func TestAnUnusedNameBecomesFree(t *testing.T) { takeUnusedName(t, true) }
 
 func takeUnusedName(t *testing.T, raised bool) {
 	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
-		c := startAging(t)
+		c := startAging(t, withoutEdition)
 		if raised {
 			_, err := c.founder.current().run.Membership().RaiseEdition(t.Context(), edition.Newest, false)
 			check(err)

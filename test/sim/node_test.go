@@ -74,6 +74,9 @@ func (n *node) start(join []string) {
 		fmt.Sprintf("values.token=%q", token), fmt.Sprintf("values.node_id=%q", n.name),
 		fmt.Sprintf("values.data_dir=%q", n.dataDir()), fmt.Sprint("values.function_proxy.grpc_listen_port=", busPort),
 	}
+	if e := n.cluster.chosen.edition(); e != "" {
+		settings = append(settings, fmt.Sprintf("values.edition=%q", e))
+	}
 	for _, own := range n.cluster.settings {
 		name, _, _ := strings.Cut(own, "=")
 		settings = append(slices.DeleteFunc(settings, func(s string) bool { return strings.HasPrefix(s, name+"=") }), own)

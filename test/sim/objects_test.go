@@ -1,7 +1,7 @@
 package sim
 
 // Objects: programs put them or have functions make them, keep them through faults, pass them to functions on any node,
-// and read them at last. Results fill the store of one node, so they are spilled.
+// and read them at last. Now and then a program asks one node for nearly all of its memory, so they are spilled.
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"time"
 
 	sdk "yr/sdk/go/yr"
 )
@@ -42,7 +43,7 @@ func objectBytes(number int) []byte {
 	return data
 }
 
-// newObjectLoad begins with more objects than one store holds, and checks that some come back from its disk.
+// newObjectLoad begins with objects that are spilled, and checks that some come back from the disk.
 func newObjectLoad(s *simulation) *objectLoad {
 	l, ctx := &objectLoad{simulation: s}, s.t.Context()
 	owner, maker := s.all()[0], s.all()[1]
@@ -51,6 +52,7 @@ func newObjectLoad(s *simulation) *objectLoad {
 	for i := range keptObjects {
 		check(l.create(ctx, 1<<20+i, owner, maker))
 	}
+	maker.demandMemory(ctx)
 	for range keptObjects / 2 {
 		check(l.finish(ctx, l.take(0), maker))
 	}
@@ -67,10 +69,37 @@ func (l *objectLoad) operate(ctx context.Context, number int) error {
 		}
 	}
 	owner, maker := l.anyNode(), l.all()[1]
+	if l.random.intN(6) == 0 && maker.current().usable {
+		maker.demandMemory(ctx)
+	}
 	if number%5 == 0 || !maker.current().usable {
 		maker = l.anyNode()
 	}
 	return l.create(ctx, number, owner, maker)
+}
+
+// demandMemory has a program wait briefly for a buffer that needs the whole store, or the tenant's whole share of it.
+// The node then spills objects, drops copies, and has its processes return slabs.
+func (n *node) demandMemory(ctx context.Context) {
+	size := 44 << 20
+	if n.cluster.chosen.tenant != "" {
+		size = 24 << 20
+	}
+	note := func(d *deaths) { d.of(n.name).lackedMemory = time.Now() }
+	n.cluster.observe(note)
+	defer n.cluster.observe(note)
+	p := n.startProgram(n.current().parent)
+	defer p.end()
+	err := p.use(ctx, func(ctx context.Context, c *sdk.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, 30*time.Millisecond)
+		defer cancel()
+		buffer, err := c.Data().Create(ctx, "buffer", size)
+		if err == nil {
+			buffer.Discard()
+		}
+		return err
+	})
+	n.cluster.tracef("memory was demanded: %v", err)
 }
 
 // near prefers a node.

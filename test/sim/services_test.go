@@ -3,6 +3,7 @@ package sim
 // Services that echo their event, called synchronously and asynchronously, and the host that runs them.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -35,17 +36,17 @@ func newServiceLoad(s *simulation) *serviceLoad {
 			"minInstance": i, "maxInstance": 3,
 		}
 		s.confirm("a service is registered", func(ctx context.Context) error {
-			return s.outside.request(ctx, s.anyNode(), http.MethodPost, functionsPath, function, nil)
+			return s.user.request(ctx, s.anyNode(), http.MethodPost, functionsPath, function, nil)
 		})
 	}
 	return &serviceLoad{simulation: s, accepted: map[string]acceptedRequest{}}
 }
 
 func (l *serviceLoad) operate(ctx context.Context, number int) error {
-	path := fmt.Sprintf("/invocations/default/demo/echo%d/", l.random.intN(serviceCount))
+	path := fmt.Sprintf("/invocations/%s/demo/echo%d/", cmp.Or(l.chosen.tenant, yr.DefaultTenant), l.random.intN(serviceCount))
 	if number%3 > 0 {
 		var echo int
-		err := l.outside.request(ctx, l.anyNode(), http.MethodPost, path, number, &echo)
+		err := l.user.request(ctx, l.anyNode(), http.MethodPost, path, number, &echo)
 		if err == nil && echo != number {
 			l.violationf("request %d has got the response of request %d", number, echo)
 		}
@@ -53,7 +54,7 @@ func (l *serviceLoad) operate(ctx context.Context, number int) error {
 	}
 	calm := l.calm.Load()
 	var reply struct{ RequestID string }
-	if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, path, number, &reply, "X-Invoke-Type: async"); err != nil {
+	if err := l.user.request(ctx, l.anyNode(), http.MethodPost, path, number, &reply, "X-Invoke-Type: async"); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -67,7 +68,7 @@ func (l *serviceLoad) verify() {
 	for id, request := range l.accepted {
 		l.confirm(fmt.Sprint("asynchronous request ", request.number, " ends"), func(ctx context.Context) error {
 			var result struct{ Status, Error string }
-			if err := l.outside.request(ctx, l.anyNode(), http.MethodGet, functionsPath+"/async-results/"+id, nil, &result); err != nil {
+			if err := l.user.request(ctx, l.anyNode(), http.MethodGet, functionsPath+"/async-results/"+id, nil, &result); err != nil {
 				return err
 			}
 			if result.Status == "completed" && l.ledger.hasRun("request %d", request.number) || result.Status == "failed" && !request.calm {

@@ -59,7 +59,7 @@ func TestFaults(t *testing.T) {
 func TestDrain(t *testing.T) {
 	seed := setting("YR_SEED", 1)
 	simulate(t, fmt.Sprintf("YR_SEED=%d go test ./test/sim -run TestDrain", seed), func(t *testing.T) {
-		l := startLoad(startCluster(t, seed, 3, 2), 200*time.Millisecond)
+		l := startLoad(startCluster(t, seed, 3, 2, asTenant), 200*time.Millisecond)
 		l.beginCalm(2*longestWork, time.Second)
 		for _, n := range l.all() {
 			l.printf("drain and restart of %s", n.name)

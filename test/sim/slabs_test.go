@@ -1,43 +1,31 @@
 package sim
 
-// How a simulated worker uses shared memory. Each large result gets a slab of its own, most of which stays untouched.
-// A few results therefore fill a store without costing the test much time. A result for a program on the same node gets
-// the smallest slab.
+// How a simulated worker reads arguments from shared memory, and writes results to it. The Go SDK's session decides the
+// sizes of leases, waits for room, answers RECLAIM and returns slabs.
 
 import (
-	"bytes"
-	"os"
+	"context"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
-	"yr/store"
+	"yr/sdk/go/session"
 )
 
-const (
-	resultSlabSize = 4 << 20
-	leaseTimeout   = 5 * time.Second
-)
+// workersNode is a worker's way to its daemon.
+type workersNode struct{ *program }
 
-// open returns a segment of shared memory. It waits for the next daemon if there is none.
-func (w *worker) open(place yr.Place, writable bool) (*os.File, error) {
-	for deadline := time.Now().Add(resumeTimeout); ; {
-		w.mu.Lock()
-		request := &wirepb.MapRequest{
-			ResumeToken: w.welcome.GetResumeToken(), Segment: place.Segment, Generation: place.Generation, Writable: writable,
-		}
-		w.mu.Unlock()
-		fd, err := (&program{process: w.process, node: w.node}).Map(w.ctx, request)
-		if err == nil {
-			return os.NewFile(uintptr(fd), "segment"), nil
-		}
-		if time.Now().After(deadline) || !sleep(w.ctx, 50*time.Millisecond) {
-			return nil, err
+// Map waits for a daemon, as a request on the parent's socket does.
+func (n workersNode) Map(ctx context.Context, m *wirepb.MapRequest) (int, error) {
+	for !n.node.current().run.open.Load() {
+		if !sleep(ctx, 20*time.Millisecond) {
+			break
 		}
 	}
+	return n.program.Map(ctx, m)
 }
 
 // read returns the bytes of an argument. It takes its time, as user code with a view does.
@@ -48,84 +36,49 @@ func (w *worker) read(v *wire.Value) ([]byte, error) {
 	if v.Kind != wire.Placed {
 		return v.Data, nil
 	}
-	f, err := w.open(v.Place, false)
+	segment, err := w.session.Look(w.ctx, v.Place)
+	for errors.Is(err, session.ErrBroken) {
+		segment, err = w.session.Look(w.ctx, v.Place)
+	}
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer segment.Release()
 	w.work()
-	data := make([]byte, v.Place.Length)
-	_, err = f.ReadAt(data, int64(v.Place.Offset)) //nolint:gosec // small
-	return data, err
+	return slices.Clone(segment.At(v.Place)), nil
 }
 
-// write returns the value for a serialized result of a call.
-func (w *worker) write(call yr.ID, data []byte) (wire.Value, error) {
-	if len(data) <= 64<<10 {
-		return wire.Value{Kind: wire.Inline, Data: data}, nil
-	}
-	slab, err := w.lease(w.slabSize(call))
-	if err != nil {
-		return wire.Value{}, err
-	}
-	place := yr.Place{Segment: slab.GetSegment(), Generation: slab.GetGeneration(), Length: uint64(len(data))}
-	f, err := w.open(place, true)
-	if err != nil {
-		return wire.Value{}, err
-	}
-	defer f.Close()
-	_, err = f.WriteAt(data, 0)
-	return wire.Value{Kind: wire.Placed, Place: place}, err
+// result is a value that has not been sent yet.
+type result struct {
+	wire.Value
+	room *session.Room // nil for an inline value
 }
 
-func (w *worker) slabSize(call yr.ID) uint64 {
+func (r result) published() {
+	if r.room != nil {
+		r.room.Published()
+	}
+}
+
+// write returns the value for a serialized result or item.
+func (w *worker) write(data []byte) (result, error) {
+	if len(data) <= wire.MaxInlineResult {
+		return result{Value: wire.Value{Kind: wire.Inline, Data: data}}, nil
+	}
+	room, err := w.session.Alloc(w.ctx, uint64(len(data)))
+	if err != nil {
+		return result{}, err
+	}
+	check(room.Fill(data))
+	return result{wire.Value{Kind: wire.Placed, Place: room.Place()}, &room}, nil
+}
+
+// freed forgets a result whose place may be reused, so that it is not sent again.
+func (w *worker) freed(place yr.Place) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if callerIsLocal := strings.HasPrefix(w.welcome.GetPrefix(), call.Tag().String()); callerIsLocal {
-		return store.MinSlab
-	}
-	return resultSlabSize
-}
-
-func (w *worker) lease(size uint64) (*wirepb.Lease, error) {
-	deadline := time.Now().Add(leaseTimeout)
-	for isLast := false; !isLast; sleep(w.ctx, 20*time.Millisecond) {
-		if err := w.awaitRunning(); err != nil {
-			return nil, err
-		}
-		isLast = time.Now().After(deadline) // One attempt follows a pause of the machine.
-		w.mu.Lock()
-		w.send(wire.AppendMessage(nil, wire.Lease, 1, &wirepb.LeaseRequest{Size: size, Wish: size}))
-		w.mu.Unlock()
-		select {
-		case slab := <-w.leased:
-			if slab.GetStatus().GetCode() == 0 {
-				return slab, nil
-			}
-		case <-time.After(leaseTimeout): // the daemon has crashed
-		case <-w.ctx.Done():
-			return nil, w.ctx.Err()
-		}
-	}
-	return nil, yr.E("lease", yr.StoreFull, "no slab within %v", leaseTimeout)
-}
-
-func (w *worker) handleLeased(body []byte) {
-	slab := &wirepb.Lease{}
-	check(wire.DecodeMessage(wire.Leased, body, slab))
-	if slab.GetStatus().GetCode() == 0 {
-		w.slabs = append(w.slabs, slab)
-	}
-	w.leased <- slab
-}
-
-// handleFreed returns the slabs of results that are gone. Those results are not sent again.
-func (w *worker) handleFreed(body []byte) {
-	places, err := wire.DecodeFreed(body)
-	check(err)
-	for _, p := range places {
-		w.slabs = slices.DeleteFunc(w.slabs, func(slab *wirepb.Lease) bool { return slab.GetSegment() == p.Segment })
-		w.results = slices.DeleteFunc(w.results, func(frame []byte) bool { return bytes.Contains(frame, wire.AppendPlace(nil, p)) })
-		w.send(wire.AppendReturn(nil, p.Segment, p.Generation))
-	}
+	w.results = slices.DeleteFunc(w.results, func(r keptResult) bool {
+		place.Length = r.place.Length // the session reports none
+		return r.place.Length > 0 && r.place == place
+	})
 }

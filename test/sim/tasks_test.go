@@ -38,7 +38,7 @@ func newTaskLoad(s *simulation) *taskLoad {
 		}}
 		var declared httpapi.TaskQueue
 		s.confirm("a task is declared", func(ctx context.Context) error {
-			return s.outside.request(ctx, s.anyNode(), http.MethodPost, httpapi.TasksPath+"/functions", d, &declared)
+			return s.user.request(ctx, s.anyNode(), http.MethodPost, httpapi.TasksPath+"/functions", d, &declared)
 		})
 		l.queues = append(l.queues, declared.Queue)
 	}
@@ -54,7 +54,7 @@ func (l *taskLoad) operate(ctx context.Context, number int) (err error) {
 	}
 	for n := l.anyNode(); ; start.Resent = true {
 		var ids []tasks.ID
-		if err = l.outside.request(ctx, n, http.MethodPost, httpapi.TasksPath, start, &ids); err == nil {
+		if err = l.user.request(ctx, n, http.MethodPost, httpapi.TasksPath, start, &ids); err == nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.started[ids[0]] = input
@@ -71,7 +71,7 @@ func (l *taskLoad) verify() {
 		l.confirm(fmt.Sprint("task ", id, " with input ", input, " succeeds"), func(ctx context.Context) error {
 			var results []httpapi.TaskResult
 			waiting := httpapi.TaskWait{IDs: []tasks.ID{id}, Seconds: 5}
-			if err := l.outside.request(ctx, l.anyNode(), http.MethodPost, httpapi.TasksPath+"/wait", waiting, &results); err != nil {
+			if err := l.user.request(ctx, l.anyNode(), http.MethodPost, httpapi.TasksPath+"/wait", waiting, &results); err != nil {
 				return err
 			}
 			if len(results) != 1 || results[0].State != tasks.Succeeded || string(results[0].Output) != input {
@@ -94,7 +94,7 @@ type taskHost struct {
 }
 
 func newTaskHost(w *worker, args arguments) *taskHost {
-	h := &taskHost{worker: w, client: newClient(w.process), queue: argument[tasks.Function](args, 0).Queue, key: argument[string](args, 2)}
+	h := &taskHost{worker: w, client: w.newClient(), queue: argument[tasks.Function](args, 0).Queue, key: argument[string](args, 2)}
 	go h.watchDaemon()
 	return h
 }

@@ -1,13 +1,9 @@
 package sim
 
-// A worker process: it speaks the frames of pkg/wire/PROTOCOL.md, and resumes its session after a crash of the daemon as the SDKs do.
+// A worker process. Its session is that of the Go SDK, which connects, resumes after a crash of the daemon, and leases
+// and returns shared memory. This file decides which task starts when, as sdk/go/yr/worker.go does.
 
 import (
-	"bufio"
-	"encoding/binary"
-	"errors"
-	"io"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -15,21 +11,20 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"yr/agent/launch"
+	"yr/pkg/edition"
 	"yr/pkg/portable"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/sdk/go/session"
 	"yr/workloads/tasks"
 )
 
 const (
-	maxStartTime  = 300 * time.Millisecond // of a Python process that imports its code
-	longestWork   = 3 * time.Second
-	resumeTimeout = 30 * time.Second
-	keptResults   = 64
+	maxStartTime = 300 * time.Millisecond // of a Python process that imports its code
+	longestWork  = 3 * time.Second
+	keptResults  = 64 // inline ones
 )
-
-var errRejected = errors.New("the daemon has rejected the worker")
 
 // object is the instance that a worker hosts.
 type object interface {
@@ -42,12 +37,11 @@ type worker struct {
 	spec     launch.Spec
 	pid      int
 	socket   string
-	unpacked string             // the copy of its package; guarded by the parent's lock
-	leased   chan *wirepb.Lease // responses to LEASE
+	unpacked string // the copy of its package; guarded by the parent's lock
+	session  *session.Session
 
-	mu          sync.Mutex
-	conn        net.Conn // nil while there is no session
-	welcome     *wirepb.Welcome
+	mu          sync.Mutex // is taken after the lock of the session's slabs
+	resuming    bool       // a HELLO has the worker's state, and nothing is sent until the daemon has accepted it
 	assignment  []byte
 	concurrency int
 	symbols     map[uint32]*wirepb.Symbol
@@ -57,8 +51,13 @@ type worker struct {
 	lastStarted uint64
 	yielding    bool
 	generators  map[yr.ID]chan uint64 // the TAKEN frames for each running one
-	slabs       []*wirepb.Lease
-	results     [][]byte // the last frames, which are sent again on resuming
+	results     []keptResult          // they are sent again on resuming
+}
+
+// keptResult is the frame of a recent result or item. One in shared memory is kept until its place is freed.
+type keptResult struct {
+	frame []byte
+	place yr.Place // zero for an inline value
 }
 
 type delivery struct {
@@ -73,98 +72,67 @@ func (w *worker) run() {
 	defer w.end()
 	w.symbols = map[uint32]*wirepb.Symbol{}
 	w.generators = map[yr.ID]chan uint64{}
-	w.leased = make(chan *wirepb.Lease, 16)
+	w.session = session.New(session.Options{
+		Node: workersNode{&program{process: w.process, node: w.node, socket: w.socket}},
+		Hello: &wirepb.Hello{
+			Role: uint32(yr.RoleWorker), Language: "python", Pid: int64(w.pid), WorkerId: w.spec.Worker[:],
+			Token: w.spec.Token, Edition: w.spec.Env[edition.Variable],
+		},
+		Worker: &session.Worker{State: w.state, Freed: w.freed},
+	})
+	for _, frame := range []wire.Type{
+		wire.Define, wire.TaskType, wire.Taken, wire.Evict, wire.Recall, wire.Yielded, wire.Shutdown,
+	} {
+		w.session.Handle(frame, w.handle)
+	}
+	w.session.Joined(w.joined)
+	w.session.Lost(func(error) { w.end() })
 	sleep(w.ctx, w.net.random.between(time.Millisecond, maxStartTime))
-	for lost := time.Now(); time.Since(lost) < resumeTimeout; {
-		frames, err := w.join()
-		if err == nil {
-			err = w.serve(frames)
-			lost = time.Now()
-		}
-		if errors.Is(err, errRejected) || w.welcome == nil || !sleep(w.ctx, 20*time.Millisecond) {
-			return
-		}
+	if w.session.Open(w.ctx) == nil {
+		<-w.ctx.Done()
+		w.session.Close()
 	}
 }
 
-// join opens the session, or resumes it.
-func (w *worker) join() (*bufio.Reader, error) {
-	conn, err := w.dial(w.ctx, "unix", w.socket)
-	if err != nil {
-		return nil, err
-	}
-	hello := &wirepb.Hello{Role: uint32(yr.RoleWorker), Language: "python", Pid: int64(w.pid), WorkerId: w.spec.Worker[:], Token: w.spec.Token}
-	w.mu.Lock()
-	w.conn, w.queue, w.yielding = nil, nil, false
-	if w.welcome != nil {
-		hello.Prefix, hello.ResumeToken, hello.Job = w.welcome.GetPrefix(), w.welcome.GetResumeToken(), w.welcome.GetJob()
-		hello.Leases = slices.Clone(w.slabs)
-		hello.Worker = &wirepb.WorkerState{Assignment: w.assignment, Running: slices.Clone(w.running), LastDelivery: w.lastStarted}
-		if w.instance != nil {
-			hello.Worker.InstanceState = uint32(yr.StateRunning)
-		}
-	}
-	w.mu.Unlock()
-	_, _ = conn.Write(wire.AppendHello(nil, wire.OldestVersion, wire.Version, hello))
-	_ = conn.SetReadDeadline(time.Now().Add(resumeTimeout))
-	frames := bufio.NewReader(conn)
-	_, body, err := nextFrame(frames)
-	if err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
-	_ = conn.SetReadDeadline(time.Time{})
-
+// state describes the worker to a restarted daemon, which delivers the unstarted tasks again.
+func (w *worker) state() *wirepb.WorkerState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.conn, w.welcome = conn, &wirepb.Welcome{}
-	check(wire.DecodeMessage(wire.Welcome, body, w.welcome))
-	if w.welcome.GetResumed() {
-		w.send(wire.AppendEmpty(slices.Concat(w.results...), wire.Announced, 0))
-		return frames, nil
+	w.resuming, w.queue, w.yielding = true, nil, false
+	state := &wirepb.WorkerState{Assignment: w.assignment, Running: slices.Clone(w.running), LastDelivery: w.lastStarted}
+	if w.instance != nil {
+		state.InstanceState = uint32(yr.StateRunning)
+	}
+	return state
+}
+
+func (w *worker) joined(resumed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.resuming = false
+	w.send(wire.AppendIDs(nil, wire.Evicted, 0, nil)) // says that the worker answers EVICT
+	if resumed {
+		for _, r := range w.results {
+			w.send(r.frame)
+		}
+		return
 	}
 	var a wirepb.WorkerAssignment
-	w.assignment = w.welcome.GetAssignment()
+	w.assignment = w.session.Welcome().GetAssignment()
 	check(proto.Unmarshal(w.assignment, &a))
 	w.concurrency = max(1, int(a.GetConcurrency()))
-	return frames, nil
-}
-
-func nextFrame(r *bufio.Reader) (h wire.Header, body []byte, err error) {
-	head, err := r.Peek(wire.HeaderLen)
-	if err != nil {
-		return h, nil, err
-	}
-	frame := make([]byte, wire.HeaderLen+binary.LittleEndian.Uint32(head))
-	if _, err := io.ReadFull(r, frame); err != nil {
-		return h, nil, err
-	}
-	if h, body, _, err = wire.Next(frame); h.Type == wire.Reject {
-		err = errRejected
-	}
-	return h, body, err
-}
-
-func (w *worker) serve(frames *bufio.Reader) error {
-	defer w.conn.Close()
-	for {
-		h, body, err := nextFrame(frames)
-		if err != nil {
-			return err
-		}
-		w.mu.Lock()
-		w.handle(h, body)
-		w.mu.Unlock()
-	}
 }
 
 func (w *worker) handle(h wire.Header, body []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch h.Type {
 	case wire.Define:
 		var f wirepb.Function
 		check(wire.DecodeMessage(h.Type, body, &f))
 		w.symbols[f.GetNumber()] = f.GetSymbol()
 	case wire.TaskType:
-		task, values, encodedTail, err := wire.DecodeTask(body)
+		task, values, encodedTail, err := wire.DecodeTask(slices.Clone(body)) // the session reuses its buffer
 		check(err)
 		var tail wire.Tail
 		check(wire.DecodeTail(encodedTail, &tail))
@@ -174,17 +142,13 @@ func (w *worker) handle(h wire.Header, body []byte) {
 		}
 	case wire.Taken:
 		w.handleTaken(body)
-	case wire.Leased:
-		w.handleLeased(body)
-	case wire.Freed:
-		w.handleFreed(body)
+	case wire.Evict: // the worker refers to no object but the arguments that it is reading
+		w.send(wire.AppendIDs(nil, wire.Evicted, h.Corr, nil))
 	case wire.Recall:
 		w.queue, w.yielding = nil, true
 		w.send(wire.AppendU64(nil, wire.Yield, w.lastStarted, wire.YieldRecalled))
 	case wire.Yielded:
 		w.yielding = false
-	case wire.Ping:
-		w.send(wire.AppendEmpty(nil, wire.Pong, h.Corr))
 	case wire.Shutdown: // a method that runs has a second to end
 		w.queue = nil
 		time.AfterFunc(time.Duration(min(len(w.running), 1))*time.Second, w.end)
@@ -192,13 +156,18 @@ func (w *worker) handle(h wire.Header, body []byte) {
 }
 
 func (w *worker) send(frames []byte) {
-	if w.conn != nil {
-		_, _ = w.conn.Write(frames) // the reader notices a broken connection
+	if !w.resuming {
+		w.session.Send(0, func(dst []byte) []byte { return append(dst, frames...) })
 	}
 }
 
-func (w *worker) sendResult(frame []byte) {
-	w.results = append(w.results[max(0, len(w.results)-keptResults):], frame)
+func (w *worker) sendResult(frame []byte, r result) {
+	defer r.published()
+	w.results = append(w.results, keptResult{frame, r.Place})
+	if older := len(w.results) - keptResults; older > 0 && !w.resuming {
+		placed := slices.DeleteFunc(w.results[:older], func(r keptResult) bool { return r.place.Length == 0 })
+		w.results = append(placed, w.results[older:]...)
+	}
 	w.send(frame)
 }
 
@@ -216,32 +185,32 @@ func (w *worker) execute(d *delivery, instance object) {
 		check(portable.DecodeSerialized(d.Args, (*[]any)(&args), nil))
 	}
 	var values []wire.Value
+	var r result
 	if d.Flags&wire.Construct != 0 {
 		instance = w.construct(d.symbol.GetModule(), args)
 	} else {
-		value, err := w.invoke(d, instance, args)
-		if err != nil {
-			value = wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
+		var err error
+		if r, err = w.invoke(d, instance, args); err != nil {
+			r.Value = wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
 		}
-		values = []wire.Value{value}
+		values = []wire.Value{r.Value}
 	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	result := wire.AppendResult(nil, d.Corr, d.ID, values)
 	w.instance = instance
 	delete(w.generators, d.ID)
 	w.running = slices.DeleteFunc(w.running, func(id []byte) bool { return yr.ID(id) == d.ID })
-	w.sendResult(result)
+	w.sendResult(wire.AppendResult(nil, d.Corr, d.ID, values), r)
 	w.startNext()
 }
 
 // invoke runs a method, or a function if target is nil.
-func (w *worker) invoke(d *delivery, target object, args arguments) (wire.Value, error) {
+func (w *worker) invoke(d *delivery, target object, args arguments) (result, error) {
 	for i := range d.values {
 		serialized, err := w.read(&d.values[i])
 		if err != nil {
-			return wire.Value{}, err
+			return result{}, err
 		}
 		content, _ := portable.Bytes(serialized) // the caller notices damage by the result
 		args = append(args, content)
@@ -255,7 +224,7 @@ func (w *worker) invoke(d *delivery, target object, args arguments) (wire.Value,
 	}
 	data, err := portable.AppendSerialized(nil, target.call(method, args), nil)
 	check(err)
-	return w.write(d.ID, data)
+	return w.write(data)
 }
 
 // construct makes the class of a Python module.
@@ -263,7 +232,7 @@ func (w *worker) construct(module string, args arguments) object {
 	switch module {
 	case "yr._tasks.host":
 		if f := argument[tasks.Function](args, 0); f.Environment.Entry != "" {
-			return &releasedTaskHost{w, newClient(w.process), f.Queue}
+			return &releasedTaskHost{w, w.newClient(), f.Queue}
 		}
 		return newTaskHost(w, args)
 	case "yr._release.loader":
