@@ -32,16 +32,16 @@ type measure struct {
 
 var (
 	keyCount     = measure{name: "keys", noise: 3}
-	keyBytes     = measure{name: "stored bytes", noise: 100, share: 0.2} // versions and counters get more digits
+	keyBytes     = measure{name: "stored bytes", noise: 100, share: 0.1} // versions and counters get more digits
 	fileCount    = measure{name: "files in a folder", noise: 3}
 	fileBytes    = measure{name: "bytes in files", noise: 300, share: 0.1}
 	descriptors  = measure{name: "descriptors", noise: 5}
 	goroutines   = measure{name: "goroutines", noise: 5}
-	heapBytes    = measure{name: "bytes of heap", noise: 8 * heapSampleRate, share: 0.2}
+	heapBytes    = measure{name: "bytes of heap", noise: 8 * heapSampleRate, share: 0.1}
 	idleRequests = measure{name: "keys read or written while idle", noise: 5, share: 0.1}
 	idleWork     = measure{name: "idle work", share: 0.1}
-	listReads    = measure{name: "keys read", noise: 5, share: 0.2}
-	listWork     = measure{name: "allocations", noise: 100, share: 0.2}
+	listReads    = measure{name: "keys read", noise: 5, share: 0.1}
+	listWork     = measure{name: "allocations", noise: 100, share: 0.1}
 	listBytes    = measure{name: "bytes returned", noise: math.Inf(1)}
 )
 
