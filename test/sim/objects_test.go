@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"yr/pkg/edition"
 	sdk "yr/sdk/go/yr"
 )
 
@@ -82,7 +83,7 @@ func (l *objectLoad) operate(ctx context.Context, number int) error {
 // The node then spills objects, drops copies, and has its processes return slabs.
 func (n *node) demandMemory(ctx context.Context) {
 	size := 44 << 20
-	if n.cluster.chosen.tenant != "" {
+	if c := n.cluster.chosen; c.tenant != "" && c.edition().Has(edition.TenantShares) {
 		size = 24 << 20
 	}
 	note := func(d *deaths) { d.of(n.name).lackedMemory = time.Now() }
