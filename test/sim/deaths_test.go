@@ -17,11 +17,16 @@ const (
 )
 
 type deaths struct {
-	mu     sync.Mutex
-	nodes  map[yr.Node]*nodeHistory
-	newest *yr.SlotMap
-	slots  [yr.Slots]slotHistory
+	mu        sync.Mutex
+	nodes     map[yr.Node]*nodeHistory
+	newest    *yr.SlotMap
+	slots     [yr.Slots]slotHistory
+	stops     []stop
+	isStopped bool // the last of the stops goes on
 }
+
+// stop is a time in which no daemon was open.
+type stop struct{ began, ended time.Time }
 
 type nodeHistory struct {
 	incarnation uint64      // when it was last observed
@@ -93,9 +98,11 @@ func (s *simulation) observe(f func(d *deaths)) {
 	d, nodes := &s.deaths, s.all()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	isStopped := true
 	for _, n := range nodes {
 		run := n.current().run
 		isOpen := run != nil && run.open.Load()
+		isStopped = isStopped && !isOpen
 		if !isOpen || n.disturbed() {
 			d.of(n.name).disturbed = time.Now()
 		}
@@ -105,7 +112,30 @@ func (s *simulation) observe(f func(d *deaths)) {
 			d.of(n.name).crashed = time.Now()
 		}
 	}
+	d.observeStop(isStopped)
 	f(d)
+}
+
+func (d *deaths) observeStop(isStopped bool) {
+	if isStopped && !d.isStopped {
+		d.stops = append(d.stops, stop{began: time.Now()})
+	}
+	if isStopped || d.isStopped {
+		d.stops[len(d.stops)-1].ended = time.Now()
+	}
+	d.isStopped = isStopped
+}
+
+// stopsSince returns how often and how long the whole cluster was stopped since then.
+func (s *simulation) stopsSince(since time.Time) (count int, lasted time.Duration) {
+	s.observe(func(d *deaths) {
+		for _, one := range d.stops {
+			if one.ended.After(since) {
+				count, lasted = count+1, lasted+one.ended.Sub(one.began)
+			}
+		}
+	})
+	return count, lasted
 }
 
 func (d *deaths) observeDaemon(name yr.Node, run *daemonRun) {
@@ -156,6 +186,16 @@ func (s *simulation) slotDiedSince(key string, since time.Time) (died bool) {
 	s.observe(func(d *deaths) {
 		h := &d.slots[yr.SlotOf(s.chosen.tenant, []byte(key))]
 		died = h.allDead() || !h.lost.Before(since)
+	})
+	return died
+}
+
+// anySlotHasDied reports whether both nodes of some slot were ever dead. Any missing replicated key may then be reported lost.
+func (s *simulation) anySlotHasDied() (died bool) {
+	s.observe(func(d *deaths) {
+		for i := 0; i < len(d.slots) && !died; i++ {
+			died = d.slots[i].allDead() || !d.slots[i].lost.IsZero()
+		}
 	})
 	return died
 }

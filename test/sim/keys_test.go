@@ -132,14 +132,32 @@ func newKeyLoad(s *simulation) *keyLoad {
 			l.keys = append(l.keys, &key{name: fmt.Sprint(class.name, "-", i), mode: class.mode, size: class.size})
 		}
 	}
+	for _, mode := range s.promises() {
+		for i, size := range []int{64, 4 << 10, 4<<10 + 8, 8 << 10} { // each has its own prefix, by which losses are reported
+			l.keys = append(l.keys, &key{name: fmt.Sprint(mode, "-", i, ":key"), mode: mode, size: size})
+		}
+	}
 	return l
+}
+
+// promises returns those that the cluster can keep.
+func (s *simulation) promises() []yr.WriteMode {
+	if s.etcd != nil {
+		return []yr.WriteMode{yr.Cache, yr.Replicated}
+	}
+	return promises
 }
 
 func (l *keyLoad) operate(ctx context.Context, number int) error {
 	if number%8 == 0 {
 		return l.race(ctx, number)
 	}
-	k := pick(l.random, l.keys)
+	second := make(chan error)
+	go func() { second <- l.rewrite(ctx, pick(l.random, l.keys)) }()
+	return errors.Join(l.rewrite(ctx, pick(l.random, l.keys)), <-second)
+}
+
+func (l *keyLoad) rewrite(ctx context.Context, k *key) error {
 	return errors.Join(l.read(ctx, k), l.write(ctx, k), l.read(ctx, k), l.read(ctx, pick(l.random, l.keys)))
 }
 
@@ -206,9 +224,17 @@ func (l *keyLoad) readOn(ctx context.Context, n *node, k *key) error {
 		switch {
 		case errors.Is(err, datasystem.ErrNotFound):
 			l.tracef("key %s was not found on %s", k.name, n.name)
-			k.lost = max(k.lost, l.newestLost(k, least, began))
-			if !k.appliedLate(least, version.deleted) && max(k.lastDeletion, k.lost) < least.number {
+			if k.mode == yr.MemoryOnly {
+				k.lost = max(k.lost, l.newestLost(k, least, began))
+			}
+			if k.mode != yr.Cache && !k.mayBeDeleted(least) && k.lost < least.number {
 				l.violationf("key %s is missing on %s although version %d was acknowledged: %v", k.name, n.name, least.number, err)
+			}
+			return nil
+		case errors.Is(err, datasystem.ErrKeyLost):
+			l.tracef("key %s was reported lost on %s", k.name, n.name)
+			if k.mode != yr.Replicated || !l.mayBeReportedLost(k, least, began) {
+				l.violationf("key %s is reported lost on %s although a node that had version %d has stayed alive", k.name, n.name, least.number)
 			}
 			return nil
 		case err != nil:
@@ -223,21 +249,36 @@ func (l *keyLoad) readOn(ctx context.Context, n *node, k *key) error {
 			l.violationf("key %s has version %d, or a damaged value, on %s; version %d was acknowledged", k.name, number, n.name, least.number)
 		}
 		l.tracef("key %s: version %d was read on %s", k.name, number, n.name)
-		k.holders[slices.IndexFunc(k.holders, func(h holders) bool { return h.number == number })].noteRead(n, began)
+		h := k.holders[slices.IndexFunc(k.holders, func(h holders) bool { return h.number == number })]
+		h.noteRead(n, began)
+		if k.mode == yr.Durable && number > k.least.number { // it was on disk before anybody could see it
+			k.least = h.version
+		}
 		return nil
 	})
 }
 
+// mayBeDeleted reports whether a deletion can have followed the version least, or is that version.
+func (k *key) mayBeDeleted(least version) bool {
+	return k.appliedLate(least, version.deleted) || k.lastDeletion >= least.number
+}
+
+// mayBeReportedLost judges a read of a replicated key. After a loss, yr cannot tell a deleted key from a lost one.
+func (l *keyLoad) mayBeReportedLost(k *key, least version, readBegan time.Time) bool {
+	k.lost = max(k.lost, l.newestLost(k, least, readBegan))
+	if k.mayBeDeleted(least) && (k.lost > 0 || l.anySlotHasDied()) {
+		return true
+	}
+	return k.lost > 0 && k.lost >= least.number
+}
+
 // newestLost returns the number of the newest version, from v on, whose loss is excused. It returns 0 if there is none.
 func (l *keyLoad) newestLost(k *key, v version, readBegan time.Time) (number uint64) {
-	if k.mode != yr.MemoryOnly {
-		return 0
-	}
 	if l.slotDiedSince(k.name, v.written) {
 		number = v.number
 	}
 	for _, h := range k.holders[v.index:] {
-		if isLarge := k.size > 4<<10; isLarge && h.died(readBegan) && l.lostSecondHolder(h) {
+		if isLarge := k.size > 4<<10; isLarge && h.died(readBegan) && l.lostSecondHolder(k, h) {
 			number = h.number
 		}
 	}
@@ -245,8 +286,8 @@ func (l *keyLoad) newestLost(k *key, v version, readBegan time.Time) (number uin
 }
 
 // lostSecondHolder reports whether a value had no second holder, or a node besides its keeper has died.
-func (l *keyLoad) lostSecondHolder(h holders) bool {
-	if !l.chosen.recommended {
+func (l *keyLoad) lostSecondHolder(k *key, h holders) bool {
+	if !l.chosen.recommended && k.mode != yr.Replicated {
 		return true
 	}
 	lost := false
@@ -268,7 +309,7 @@ func (l *keyLoad) followMoves(drained *node) {
 		l.confirm("key "+k.name+" can be located", func(ctx context.Context) error {
 			return l.anyNode().inProgram(ctx, func(ctx context.Context, c *sdk.Client) (err error) {
 				stats, err = c.Data().Stat(ctx, k.name)
-				if errors.Is(err, datasystem.ErrNotFound) {
+				if errors.Is(err, datasystem.ErrNotFound) || errors.Is(err, datasystem.ErrKeyLost) {
 					stats, err = make([]datasystem.Stat, 1), nil
 				}
 				return err

@@ -44,11 +44,13 @@ type kind struct {
 
 func startLoad(s *simulation, interval time.Duration) *load {
 	l := &load{simulation: s, interval: interval, keys: newKeyLoad(s), streams: &streamLoad{simulation: s}}
-	l.kinds = []*kind{{name: "keys", workload: l.keys}}
+	expiries := &kind{name: "times to live", workload: &expiryLoad{simulation: s}}
+	l.kinds = []*kind{{name: "keys", workload: l.keys}, expiries}
 	if s.etcd == nil {
 		l.kinds = []*kind{
 			{name: "records", workload: newRecordLoad(s)},
 			{name: "keys", workload: l.keys},
+			expiries,
 			{name: "locks", workload: newLockLoad(s)},
 			{name: "streams", workload: l.streams},
 			{name: "replicated streams", workload: newReplicatedStreamLoad(s)},

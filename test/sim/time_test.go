@@ -12,7 +12,7 @@ import (
 )
 
 func TestTimesToLiveIgnoreWallClocks(t *testing.T) {
-	const downtime, checkpointAge = 40 * time.Second, 30 * time.Second
+	const downtime = 40 * time.Second
 	restart := func(end func(*node), nodes ...*node) {
 		for _, n := range nodes {
 			end(n)
