@@ -69,10 +69,11 @@ func (l *objectLoad) operate(ctx context.Context, number int) error {
 			return err
 		}
 	}
-	owner, maker := l.anyNode(), l.all()[1]
+	maker := l.all()[1]
 	if l.random.intN(6) == 0 && maker.current().usable {
 		maker.demandMemory(ctx)
 	}
+	owner := l.anyNode()
 	if number%5 == 0 || !maker.current().usable {
 		maker = l.anyNode()
 	}
