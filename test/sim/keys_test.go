@@ -234,7 +234,8 @@ func (l *keyLoad) readOn(ctx context.Context, n *node, k *key) error {
 		case errors.Is(err, datasystem.ErrKeyLost):
 			l.tracef("key %s was reported lost on %s", k.name, n.name)
 			if k.mode != yr.Replicated || !l.mayBeReportedLost(k, least, began) {
-				l.violationf("key %s is reported lost on %s although a node that had version %d has stayed alive", k.name, n.name, least.number)
+				l.violationf("key %s is reported lost on %s although a node that had version %d has stayed alive",
+					k.name, n.name, least.number)
 			}
 			return nil
 		case err != nil:

@@ -108,7 +108,10 @@ func (n *node) start(join []string) {
 	check(plan.Write())
 
 	n.setPower(true)
-	p := &parent{process: n.spawn(context.Background()), plan: plan, segments: map[string]*os.File{}, workers: map[yr.ID]*worker{}}
+	p := &parent{
+		process: n.spawn(context.Background()), plan: plan,
+		segments: map[string]*os.File{}, addresses: map[string]string{}, workers: map[yr.ID]*worker{},
+	}
 	ended := make(chan struct{})
 	n.mu.Lock()
 	n.parent, n.ended = p, ended

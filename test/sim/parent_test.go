@@ -24,10 +24,11 @@ type parent struct {
 	*process
 	plan *session.Plan
 
-	mu       sync.Mutex
-	segments map[string]*os.File
-	slabs    []*os.File // the running daemon's own descriptors of slabs
-	workers  map[yr.ID]*worker
+	mu        sync.Mutex
+	segments  map[string]*os.File
+	addresses map[string]string // of the listening sockets, by the names under which they are kept
+	slabs     []*os.File        // the running daemon's own descriptors of slabs
+	workers   map[yr.ID]*worker
 }
 
 func (p *parent) liveWorkers() []*worker {
@@ -49,12 +50,15 @@ func (c child) EndDescendants(time.Duration) {} // they end with the parent
 
 func (c child) Listener(string) (net.Listener, bool, error) { return nil, false, nil } // Listen inherits too
 
-func (c child) Listen(_, kind, address string) (net.Listener, error) {
+func (c child) Listen(name, kind, address string) (net.Listener, error) {
 	if kind == "unix" { // the daemon sets the permissions of the socket's file
 		if err := os.WriteFile(address, nil, 0o600); err != nil {
 			return nil, err
 		}
 	}
+	c.parent.mu.Lock()
+	c.parent.addresses[name] = address
+	c.parent.mu.Unlock()
 	return c.parent.listen(kind, address).listenerOf(c.daemon), nil
 }
 
@@ -81,6 +85,10 @@ func (c child) Drop(name string) error {
 	defer c.parent.mu.Unlock()
 	_ = c.parent.segments[name].Close()
 	delete(c.parent.segments, name)
+	if address, isSocket := c.parent.addresses[name]; isSocket {
+		delete(c.parent.addresses, name)
+		c.parent.net.change(func() { delete(c.parent.sockets, address) })
+	}
 	return nil
 }
 

@@ -94,7 +94,9 @@ type taskHost struct {
 }
 
 func newTaskHost(w *worker, args arguments) *taskHost {
-	h := &taskHost{worker: w, client: w.newClient(), queue: argument[tasks.Function](args, 0).Queue, key: argument[string](args, 2)}
+	h := &taskHost{
+		worker: w, client: w.newClient(), queue: argument[tasks.Function](args, 0).Queue, key: argument[string](args, 2),
+	}
 	go h.watchDaemon()
 	return h
 }
