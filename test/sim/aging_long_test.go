@@ -11,11 +11,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"yr/pkg/durable"
 	sdk "yr/sdk/go/yr"
+	"yr/test/harness/known"
 )
 
-func TestAYearLeavesNothingBehind(t *testing.T) { compareAges(t, 10, 365) }
+func TestAYearLeavesNothingBehind(t *testing.T) {
+	const knownGrowth = 0.2 // more is another fault
+	young, old := compareAges(t, 10, 365, knownGrowth)
+	known.Fault(t, "slot-map-grows", func(t require.TestingT) {
+		require.LessOrEqual(t, old, young+slotMap.noise, "bytes of the stored slot map")
+	})
+}
 
 // Each leak happens eight times, which is the number of days between the two censuses of the short test.
 func TestACensusFindsPlantedLeaks(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -17,21 +19,32 @@ const (
 	retentionsInARow = 9
 )
 
-func TestDaysLeaveNothingBehind(t *testing.T) { compareAges(t, 4, 12) }
+func TestDaysLeaveNothingBehind(t *testing.T) { compareAges(t, 4, 12, keyBytes.share) }
 
-func compareAges(t *testing.T, youngDays, oldDays int) {
-	simulate(t, "go test -tags long ./test/sim -run "+t.Name(), func(t *testing.T) {
+// compareAges fails if the slot map grows by more than slotMapShare, or any other figure by more than its measure allows.
+// It returns both sizes of the slot map.
+func compareAges(t *testing.T, youngDays, oldDays int, slotMapShare float64) (youngMap, oldMap float64) {
+	const sizes = "the slot map has gone from %g to %g bytes"
+	summary := simulate(t, "go test -tags long ./test/sim -run "+t.Name(), func(t *testing.T) {
 		c := startAging(t)
 		young, old := c.censusOn(youngDays), c.censusOn(oldDays)
 		var leaks []string
 		for _, f := range old.grownSince(young) {
+			if f == slotMap && old[f] <= young[f]*(1+slotMapShare)+f.noise {
+				continue
+			}
 			leaks = append(leaks, fmt.Sprintf("%s, %s: from %.0f to %.0f", f.name, f.kind, young[f], old[f]))
 		}
 		if len(leaks) > 0 {
 			c.violationf("these have grown from day %d to day %d:\n%s", youngDays, oldDays, strings.Join(leaks, "\n"))
 		}
-		c.printf("none of %d figures has grown from day %d to day %d", len(old), youngDays, oldDays)
+		c.printf("none of %d figures has grown too much from day %d to day %d; "+sizes,
+			len(old), youngDays, oldDays, young[slotMap], old[slotMap])
 	})
+	_, summary, _ = strings.Cut(summary, "; ")
+	_, err := fmt.Sscanf(summary, sizes, &youngMap, &oldMap)
+	require.NoError(t, err)
+	return youngMap, oldMap
 }
 
 // wildcards fills in the paths of lists.

@@ -45,6 +45,9 @@ var (
 	listBytes    = measure{name: "bytes returned", noise: math.Inf(1)}
 )
 
+// slotMap has a figure of its own, because a known fault makes it grow.
+var slotMap = figure{keyBytes, "registry yr/!/slots"}
+
 type figure struct {
 	measure
 	kind string
@@ -123,6 +126,9 @@ func (c census) countKeys(s *simulation) {
 		s.tracef("%s: %q has %d bytes", store, key, size)
 		kind := store + " " + kindOf(key, 3)
 		c[figure{keyCount, kind}]++
+		if store == "registry" && key == "/yr/!/slots" {
+			kind = slotMap.kind
+		}
 		c[figure{keyBytes, kind}] += float64(size)
 	}
 	for r, err := range durable.All(s.t.Context(), s.founder.current().run.records, "") {

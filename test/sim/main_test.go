@@ -40,8 +40,8 @@ var extraVirtualSeconds atomic.Int64
 // atEnd runs after the test's function. A process has at most one cluster, which sets it.
 var atEnd = func() {}
 
-// simulate runs f on virtual time. again is the command that repeats the test.
-func simulate(t *testing.T, again string, f func(t *testing.T), variables ...string) {
+// simulate runs f on virtual time. again is the command that repeats the test. It returns the last line that f printed.
+func simulate(t *testing.T, again string, f func(t *testing.T), variables ...string) string {
 	if dir := os.Getenv(dirVariable); dir != "" {
 		runBubble(t, dir, f)
 	}
@@ -59,11 +59,12 @@ func simulate(t *testing.T, again string, f func(t *testing.T), variables ...str
 	output, err := process.CombinedOutput()
 	if err == nil {
 		t.Log(lastLine(string(output)))
-		return
+		return lastLine(string(output))
 	}
 	logs, _ := os.MkdirTemp("", "yr-sim-logs-") //nolint:usetesting // it is kept after a failure
 	require.NoError(t, os.CopyFS(logs, os.DirFS(filepath.Join(dir, "logs"))))
 	t.Fatalf("%v\n%s\nlogs: %s\nagain: %s", err, output, logs, again)
+	return ""
 }
 
 // removeAfterUse starts a process that removes dir when every process has closed the returned pipe. So the directory is
