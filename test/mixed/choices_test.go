@@ -35,7 +35,7 @@ var options = []string{
 	"strict", "persistent", "replicated", "exact", "end_with_handles", "with_options",
 }
 
-// editionOption stands for the newest edition, which three seeds in four choose in place of replacedByEdition.
+// editionOption stands for the newest edition, which every new seed has in place of replacedByEdition.
 const editionOption = "edition"
 
 var replacedByEdition = []string{"tls", "token_auth", "strict", "persistent", "exact", "end_with_handles", "with_options"}
@@ -59,7 +59,7 @@ func choose(seed uint64) choices {
 		language: languages[draw("language", len(languages))],
 		options:  slices.DeleteFunc(slices.Clone(options), func(name string) bool { return draw(name, 2) == 0 }),
 	}
-	if draw(editionOption, 4) < 3 && !slices.Contains(failedWithoutEdition, seed) {
+	if !slices.Contains(failedWithoutEdition, seed) {
 		c.options = slices.DeleteFunc(c.options, func(name string) bool { return slices.Contains(replacedByEdition, name) })
 		c.options = append(c.options, editionOption)
 	}
@@ -71,12 +71,13 @@ func (c choices) has(option string) bool { return slices.Contains(c.options, opt
 func (c choices) describe() string { return fmt.Sprint(c.name, " ", c.language, " ", c.options) }
 
 func TestSeedsCombineEveryTwoChoices(t *testing.T) {
-	sizes := append([]int{len(shapes), len(languages)}, slices.Repeat([]int{2}, len(options))...)
+	free := slices.DeleteFunc(slices.Clone(options), func(name string) bool { return slices.Contains(replacedByEdition, name) })
+	sizes := append([]int{len(shapes), len(languages)}, slices.Repeat([]int{2}, len(free))...)
 	var runs [][]any
 	for i := range uint64(800) {
 		c := choose(math.MaxUint64 - i)
 		run := []any{c.name, c.language}
-		for _, option := range options {
+		for _, option := range free {
 			run = append(run, c.has(option))
 		}
 		runs = append(runs, run)
@@ -92,4 +93,8 @@ func TestSeedsCombineEveryTwoChoices(t *testing.T) {
 	}
 }
 
-func TestTheFixedSeedNamesTheEdition(t *testing.T) { require.True(t, choose(1).has(editionOption)) }
+func TestOnlySeedsThatFailedWithoutAnEditionHaveNone(t *testing.T) {
+	for seed := range uint64(2000) {
+		require.NotEqual(t, slices.Contains(failedWithoutEdition, seed), choose(seed).has(editionOption), seed)
+	}
+}

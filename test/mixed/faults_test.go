@@ -32,11 +32,7 @@ func now() instant { return instant(time.Now().UnixMicro()) / 1e6 }
 // injectFaults upgrades the nodes, and then injects rounds of all faults until the deadline. It finishes the first round.
 func (s *soak) injectFaults(deadline time.Time) {
 	s.stutter()
-	if s.released != "" {
-		for _, i := range s.random.Perm(s.nodes) {
-			s.upgrade(s.Nodes[i])
-		}
-	}
+	s.upgradeAll()
 	faults := s.faults()
 	names := strings.Fields(os.Getenv("YR_SOAK_FAULTS"))
 	require.Subset(s.t, slices.Sorted(maps.Keys(faults)), names, "YR_SOAK_FAULTS must suit YR_SOAK_SHAPES")
@@ -269,9 +265,17 @@ func (s *soak) settle() {
 	}
 	s.usable = s.Alive()
 	s.mu.Unlock()
+	s.checkInvariants()
 	if s.auditor != nil { // A tree checks its own data, and chooses the time of its next fault.
 		s.run(s.auditor, "audit")
 		s.stutter()
+	}
+}
+
+// checkInvariants has every daemon check its tables. No fault explains a broken invariant.
+func (s *soak) checkInvariants() {
+	if err := s.Check(); err != nil {
+		s.fail(now(), "%v", err)
 	}
 }
 

@@ -59,7 +59,7 @@ func (e event) String() string {
 // A report is the outcome of a step, or of one operation in it.
 type report struct {
 	Kind         string
-	Outcome      string  // "ok", "error", "wrong", "lost" (a key that is only in memory) or "killed" (the program)
+	Outcome      string  // "ok", "error", "wrong", "lost" (a key in memory) or "killed" (the program)
 	Code         int     // of an error; 0 if it is not a YRError
 	Text         string  // the traceback
 	Began, Ended instant // a lost value begins with its write
@@ -72,6 +72,8 @@ type report struct {
 	Writer       string  // the node where it was written, if it is large
 	Acknowledged instant // when its write returned; 0 if the outcome is unknown
 	Seen         instant // when it was last read
+	Replicated   bool    // whether its write mode is REPLICATED
+	Missing      bool    // of a replicated key that is reported lost: whether it may have had no value
 }
 
 // A judge decides about the reports of one program.
@@ -109,6 +111,9 @@ var allowed = map[string][]int{
 	"instances":   lostWork,
 	"containers":  lostWork,
 	"keys":        slices.Concat(lostWork, lostRequest),
+	"promises":    slices.Concat(lostWork, lostRequest),
+	"expiry":      lostRequest,
+	"locks":       lostRequest,
 	"streams":     slices.Concat(lostWork, lostStream),
 	"services":    {1007, 3002, 9000},
 }
@@ -119,18 +124,23 @@ var allowedAtHome = []int{1007, 1017, 3002, 4002, 4299, 4306, 9000}
 // allowedWhenFull has the errors of the kinds of work that add data to a full disk.
 var allowedWhenFull = map[string][]int{
 	"keys": {4204}, "streams": {4204}, "tasks": {4204}, "actors": {4204}, "recoverable": {4204}, "containers": {4204, 4306},
+	"promises": {4204}, "expiry": {4204}, "locks": {4204},
 }
 
 // makesRequests has the kinds of work that may get a retryable error while a node does not respond. The others must wait.
-var makesRequests = []string{"clients", "keys", "views", "recoverable", "actors", "streams"}
+var makesRequests = []string{
+	"clients", "keys", "promises", "expiry", "locks", "views", "recoverable", "actors", "streams",
+}
 
 // allowedInFailover has the errors of requests that were at a primary or a worker when that was replaced.
 var allowedInFailover = map[string][]int{
 	"keys": {3002}, "views": {3002}, "actors": {3001, 3002}, "services": {1007, 3002},
+	"promises": {3002}, "expiry": {3002},
 }
 
 // explained reports whether the program may have this outcome.
 func (j judge) explained(r report) bool {
+	j.secondHolders = j.secondHolders || r.Replicated
 	switch r.Outcome {
 	case "lost":
 		return j.explainsLoss(r)

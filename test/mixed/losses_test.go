@@ -66,9 +66,20 @@ func (j judge) valueHolders(r report, e event) []string {
 
 // explainsLoss reports whether the test has destroyed the last copy of a key since it was last written or read.
 func (j judge) explainsLoss(r report) bool {
+	if r.Missing {
+		return j.mayHaveLostAnyKey(r)
+	}
 	return slices.ContainsFunc(j.events, func(e event) bool {
 		destroys := e.effect == dies && e.overlaps(max(r.Began, r.Seen), r.Ended)
 		return destroys && (j.destroysSlot(r, e) || j.destroysBytes(r, e))
+	})
+}
+
+// mayHaveLostAnyKey reports whether a node has lost power while another was away. From then on, any missing key with
+// the prefix of a replicated key may be reported lost.
+func (j judge) mayHaveLostAnyKey(r report) bool {
+	return slices.ContainsFunc(j.events, func(e event) bool {
+		return e.effect == dies && e.began <= r.Ended && j.besides(e, copyTime, func(event) bool { return true })
 	})
 }
 

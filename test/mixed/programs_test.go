@@ -96,7 +96,7 @@ func (s *soak) summarize(r report) {
 func (s *soak) newWrongResults() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	text, _ := os.ReadFile(s.wrongFile) // It is missing until a result is wrong.
+	text, _ := os.ReadFile(s.wrongFile)
 	text = text[s.wrongRead:]
 	s.wrongRead += len(text)
 	return string(text)
@@ -139,13 +139,16 @@ func (s *soak) count(of *tenant, r report) {
 // nativeKinds are those of programs/native_kinds.py.
 var nativeKinds = []string{"calls", "objects", "instances", "streams", "keys", "clients"}
 
+// editionKinds are the EDITION_KINDS of programs/kinds.py.
+var editionKinds = []string{"promises", "expiry", "locks"}
+
 // withoutProgress returns the kinds of work that have never succeeded for some tenant.
 func (s *soak) withoutProgress() (kinds []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, of := range s.tenants {
 		for kind := range allowed {
-			skipped := kind == "containers" && s.image == ""
+			skipped := kind == "containers" && s.image == "" || slices.Contains(editionKinds, kind) && !s.has(editionOption)
 			runs := (kind == "clients") == (of.token == "")
 			inLanguage := of.language == "python" || slices.Contains(nativeKinds, kind)
 			if of.succeeded[kind] == 0 && runs && inLanguage && !skipped {

@@ -44,7 +44,7 @@ type soak struct {
 	t          *testing.T
 	seed       uint64
 	random     *rand.Rand // chooses the faults
-	released   string     // the binary of the last release; empty: no upgrades
+	released   string     // the binary of the last release; empty: no node can run it
 	imageDir   string
 	image      string // empty: no containers
 	tenants    []*tenant
@@ -56,6 +56,8 @@ type soak struct {
 	runawayToken string
 	// faultCount counts a fault of several nodes once.
 	faultCount int
+	// sharedDir is where the workers of all tenants may write. It contains usedDir, wrongFile and the tenants' folders.
+	sharedDir string
 	// usedDir has a file for each step, to which its workers append the names of their nodes.
 	usedDir string
 	// wrongFile has a line for each wrong result that any process has seen.
@@ -116,6 +118,7 @@ func (s *soak) runFor(length time.Duration) {
 		time.Sleep(time.Second)
 	}
 	assert.Empty(t, s.stillHeld(), "memory and resources that were not returned")
+	s.checkInvariants()
 }
 
 func startSoak(t *testing.T, seed uint64, shape shape) *soak {
@@ -142,7 +145,10 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	t.Cleanup(s.unmountVolumes)
 	s.Computer = harness.NewComputer(t, s.nodes+1)
 	t.Run("with disk faults", s.mountVolumes)
-	s.wrongFile, s.usedDir = filepath.Join(t.TempDir(), "wrong"), t.TempDir()
+	s.sharedDir = t.TempDir()
+	s.wrongFile, s.usedDir = filepath.Join(s.sharedFolder("results"), "wrong"), s.sharedFolder("used")
+	require.NoError(t, os.WriteFile(s.wrongFile, nil, 0o600))
+	require.NoError(t, os.Chmod(s.wrongFile, 0o666))
 	t.Cleanup(s.keepLogs)
 	for _, n := range s.Nodes {
 		n.Env = []string{store.PoisonVariable + "=1", "TEST_WRONG_RESULTS=" + s.wrongFile, "TEST_USED_NODES=" + s.usedDir}
@@ -172,9 +178,17 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	return s
 }
 
+// sharedFolder makes a folder in which every tenant's workers may create files, whichever user they are.
+func (s *soak) sharedFolder(name string) string {
+	folder := filepath.Join(s.sharedDir, name)
+	require.NoError(s.t, os.Mkdir(folder, 0o700))
+	require.NoError(s.t, os.Chmod(folder, 0o777))
+	return folder
+}
+
 func (s *soak) newTenant(name string, number uint64) *tenant {
 	return &tenant{
-		name: name, language: "python", folder: s.t.TempDir(), succeeded: map[string]int{},
+		name: name, language: "python", folder: s.sharedFolder(name), succeeded: map[string]int{},
 		seed: s.seed * 10_000, random: rand.New(rand.NewPCG(s.seed, number)),
 	}
 }
@@ -197,9 +211,8 @@ func (s *soak) useLastRelease(t *testing.T) {
 		t.Skip("no upgrades in the mixed test: YR_TEST_RELEASED does not name the binary of the last release")
 	}
 	require.FileExists(t, s.released)
-	if s.has(editionOption) { // The last release cannot join. Today's binary takes its place in the schedule.
-		s.released = filepath.Join(s.t.TempDir(), "yr")
-		require.NoError(t, os.Symlink(harness.Binary(t), s.released))
+	if s.has(editionOption) { // until upgradeAll
+		s.SetEdition(editionOf(t, s.released))
 	}
 	for _, n := range s.Nodes[:s.nodes] {
 		n.Binary = s.released
@@ -222,8 +235,8 @@ func (s *soak) settings(n *harness.Node) []string {
 	if s.has("token_auth") {
 		all = append(all, "-s", "values.frontend.enable_function_token_auth=true")
 	}
-	if s.has(editionOption) { // The workers of all tenants report to the same files.
-		all = append(all, "-s", `values.tenants.protection="none"`)
+	if s.has(editionOption) {
+		all = append(all, "-s", fmt.Sprintf("values.tenants.writable_dirs=[%q]", s.sharedDir))
 	}
 	return all
 }

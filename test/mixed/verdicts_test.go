@@ -201,3 +201,23 @@ func TestALargeValueIsLostOnlyWithItsHolders(t *testing.T) {
 		"one node for a second copy":  {refused, two.on("b", stops), false},
 	}.check(t, true)
 }
+
+func TestAReplicatedKeyIsReportedLostOnlyAfterTwoNodesHaveFailed(t *testing.T) {
+	small, large := lost("", 10), lost("b", 10)
+	small.Replicated, large.Replicated = true, true
+	missing := small
+	missing.Missing, missing.Seen = true, 200
+	early := missing
+	early.Ended = 50
+	p := held("am", "bc")
+	verdicts{
+		"one node of its slot":            {small, p.on("a", dies), false},
+		"both nodes of its slot":          {small, p.on("am", dies), true},
+		"one holder of its value":         {large, p.on("b", dies), false},
+		"both holders of its value":       {large, p.on("bc", dies), true},
+		"a missing key after one death":   {missing, p.on("b", dies), false},
+		"a missing key after any two":     {missing, p.on("de", dies), true},
+		"a missing key before those":      {early, p.on("de", dies), false},
+		"a missing key after two outages": {missing, p.on("am", silences), false},
+	}.check(t, false)
+}

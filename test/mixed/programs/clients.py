@@ -14,11 +14,12 @@ from yr.datasystem import KVClient
 
 KEYS = 100  # enough for every pair of nodes to hold some
 # A client's errors have only the names of its own codes.
-CODES = {"code: [RPC unavailable]": 421002, "code: [RPC deadline exceeded]": 9010}
+CODES = {"code: [RPC unavailable]": 421002, "code: [RPC deadline exceeded]": 9010, "code: [No space available]": 4204}
 
 
 @contextlib.contextmanager
-def _coded_errors() -> Iterator[None]:
+def coded_errors() -> Iterator[None]:
+    """Give the errors of a client the codes that the judge knows."""
     try:
         yield
     except RuntimeError as error:
@@ -35,14 +36,14 @@ class ClientKey(Key):
         super().__init__(step, name)
         self.client = client
 
-    @_coded_errors()
+    @coded_errors()
     def _store(self, label: str) -> None:
         if label == ABSENT:
             assert not self.client.delete([self.name])
         else:
             self.client.set(self.name, make(label))
 
-    @_coded_errors()
+    @coded_errors()
     def _load(self) -> str:
         try:
             return identify(self.client.get([self.name])[0], list(self.candidates))
@@ -57,7 +58,7 @@ def names(step: Step) -> list[str]:
     return [f"{step.program.tenant}-{number}" for number in range(KEYS)]
 
 
-@_coded_errors()
+@coded_errors()
 def _connect(step: Step) -> list[Key]:
     client = KVClient(step.program.frontend.partition(":")[0], 31501)
     client.init()

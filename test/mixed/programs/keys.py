@@ -28,6 +28,7 @@ class Key:
     def __init__(self, step: Step, name: str) -> None:
         self.step, self.name, self.path = step, name, step.folder / f"key-{name}"
         self.stored = name.startswith("stored")
+        self.may_vanish = not self.stored  # whether its loss looks like a missing key
         # The writes that a read may return, by label. One whose outcome is unknown is a candidate until the next read.
         self.candidates = {ABSENT: Write()}
         self.seen = 0.0  # when the last successful read began
@@ -78,7 +79,7 @@ class Key:
     def _observe(self, asked: float, label: str) -> None:
         if label not in self.candidates:
             text = f"the key {self.name} has no value; expected one of {self.candidates}"
-            outcome = "wrong" if self.stored else "lost"
+            outcome = "lost" if self.may_vanish else "wrong"
             self.step.report(outcome, began=min(self.candidates.values()).began, seen=self.seen, text=text)
         self.seen = asked
         write = self.candidates.get(label, Write())
@@ -95,9 +96,9 @@ def keys(step: Step) -> None:
     read_and_change(step, Key)
 
 
-def read_and_change(step: Step, open_key: Callable[[Step, str], Key]) -> None:
-    """Do the work of ``keys`` in any language."""
-    for name in step.random.sample(NAMES, 18):
+def read_and_change(step: Step, open_key: Callable[[Step, str], Key], names: list[str] = NAMES) -> None:
+    """Do the work of ``keys`` in any language, or with other keys."""
+    for name in step.random.sample(names, 18):
         key = open_key(step, name)
         key.read()
         action = step.random.random()

@@ -16,10 +16,10 @@ import remote
 import yr
 from keys import keys
 from labels import check, expect, make
-from remote import TIMEOUT
+from locks import locks
+from promises import expiry, promises
+from remote import RETRIES, TIMEOUT
 from step import KB, MB, Program, Step
-
-RETRIES = 10
 
 
 def _get(label: str, ref: Any) -> None:
@@ -282,6 +282,8 @@ def _undone_order(step: Step, task: Any) -> None:
     """Check that each nested step of a failed task had one key of its own, and was undone."""
     labels, effects = [step.label(64 * KB) for _ in range(2)], step.folder / step.name
     effects.mkdir()
+    for name in "charged", "refunded":  # A tenant's workers may have another user ID on each node.
+        (effects / name).touch()
     run = step.retry(functools.partial(task.options(key=step.name).start, str(effects), labels))
 
     def outcome() -> str:
@@ -309,3 +311,4 @@ def actors(step: Step) -> None:
 
 KINDS = [calls, graph, objects, shuffle, views, generators, instances, recoverable, keys, streams, groups]
 KINDS += [containers, services, tasks, actors]
+EDITION_KINDS = [promises, expiry, locks]  # The seeds with the old defaults keep their programs.

@@ -8,6 +8,7 @@ from __future__ import annotations
 import faulthandler
 import functools
 import json
+import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Callable
@@ -15,9 +16,10 @@ from typing import Callable
 import clients
 import keys
 import native_kinds
+import promises
 import remote
 import yr
-from kinds import KINDS, containers
+from kinds import EDITION_KINDS, KINDS, containers
 from native import Driver
 from step import STEPS_AT_ONCE, Program, Step
 
@@ -33,7 +35,8 @@ def deploy(step: Step) -> None:
 
 def work(step: Step) -> None:
     """Run one step of every kind, in a random order and several at a time."""
-    _run_all(step, {kind.__name__: kind for kind in KINDS if step.program.image or kind is not containers})
+    kinds = KINDS + EDITION_KINDS if step.program.has("edition") else KINDS
+    _run_all(step, {kind.__name__: kind for kind in kinds if step.program.image or kind is not containers})
 
 
 def _run_all(step: Step, kinds: dict[str, Callable[[Step], None]]) -> None:
@@ -59,6 +62,10 @@ def clean(step: Step) -> None:
     for name in keys.NAMES:
         keys.Key(step, name).read()
     yr.kv_del([*keys.NAMES, "view"])
+    if step.program.has("edition"):
+        for name in promises.NAMES:
+            promises.PromisedKey(step, name).read()
+        yr.kv_del(promises.NAMES)
     for stream in step.folder.glob("streams-*"):
         try:
             yr.delete_stream(stream.name)
@@ -70,6 +77,7 @@ def clean(step: Step) -> None:
 
 def main() -> None:
     """Run the program in one session."""
+    os.umask(0)  # The tenant's workers, which may be another user, append to this program's files.
     faulthandler.enable()  # The test aborts a program that hangs.
     sys.stdout = sys.stderr  # The SDK logs there, and the real output is for reports.
     mode, program = sys.argv[1], Program(**json.loads(sys.argv[2]))

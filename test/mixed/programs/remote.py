@@ -14,9 +14,11 @@ from labels import check, identify, make, record_node
 from yr import actors
 
 TIMEOUT = 120  # seconds after which a wait counts as a hang
+RETRIES = 10
 UNAVAILABLE = 421002
 SOLD_OUT = "the order is sold out"
 ABSENT = "absent"  # in place of the label of a key that has no value
+LOST = "lost:0"  # in place of the label of a key that is reported lost
 
 
 def derive(label: str, inputs: list[str], *values: Any) -> bytes:
@@ -73,6 +75,14 @@ def read_key(step: str, key: str, candidates: list[str]) -> str:
         if "Get timeout 0ms" not in str(error):
             raise
         return ABSENT
+
+
+def read_promised_key(step: str, key: str, candidates: list[str]) -> str:
+    """Like read_key, and return LOST for a key that is reported lost."""
+    try:
+        return read_key(step, key, candidates)
+    except yr.exception.KeyLostError:
+        return LOST
 
 
 @dataclass
