@@ -28,10 +28,18 @@ func (s *Server) confirmSlots(ctx context.Context, r *reign, node yr.Node, incar
 	if err != nil {
 		return err
 	}
+	if err := s.awaitRound(ctx, r, open); err != nil {
+		return err
+	}
+	return open.MayAct(node, version)
+}
+
+// awaitRound has a map made at once, and returns when the registry has the effect of a round.
+func (s *Server) awaitRound(ctx context.Context, r *reign, open *round) error {
 	r.replanSlots(true)
 	select {
 	case <-open.stored:
-		return open.MayAct(node, version)
+		return nil
 	case <-r.life.Done():
 		return s.redirect()
 	case <-ctx.Done():

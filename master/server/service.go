@@ -335,13 +335,22 @@ func (s *Server) Nodes(ctx context.Context, q *masterpb.NodesRequest) (*masterpb
 // Cordon implements masterpb.MasterServer.
 func (s *Server) Cordon(ctx context.Context, q *masterpb.CordonRequest) (*masterpb.CordonResponse, error) {
 	return decide(ctx, s, 0, func(r *reign) (*masterpb.CordonResponse, error) {
-		return &masterpb.CordonResponse{}, s.restrain(ctx, r, yr.Node(q.GetNode()), func(now cluster.Restraint) cluster.Restraint {
+		err := s.restrain(ctx, r, yr.Node(q.GetNode()), func(now cluster.Restraint) cluster.Restraint {
 			if !q.GetCordoned() {
 				return cluster.Restraint{}
 			}
 			now.Cordoned = true
 			return now
 		})
+		if err == nil && !q.GetCordoned() {
+			// A node takes no keys or second copies while the slot map shows it as draining, and a new leader makes
+			// no map during the overlap.
+			s.mu.Lock()
+			open := r.round
+			s.mu.Unlock()
+			err = s.awaitRound(ctx, r, open)
+		}
+		return &masterpb.CordonResponse{}, err
 	})
 }
 

@@ -117,3 +117,17 @@ assert client.get(["key"]) == [value(0)]
 	run(c.Nodes[0], holderClient+`client.set("key", value(1) * 40)`)
 	require.Contains(t, c.Nodes[0].MustYr("ds", "stat", "key"), "a, c")
 }
+
+func TestAnUpgradedNodeIsASecondHolderAsSoonAsItIsUncordoned(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 1)
+	for _, upgraded := range c.Nodes {
+		writer := c.Others(upgraded)[0]
+		upgraded.MustYr("drain", upgraded.Name)
+		upgraded.Stop()
+		c.Again(upgraded)
+		upgraded.MustYr("uncordon", upgraded.Name)
+		c.Whole()
+		writer.MustYr("ds", "set", "key", strings.Repeat("x", 4097), "--second-holder")
+	}
+}
