@@ -14,6 +14,7 @@ namespace {
 
 constexpr int64_t kUploadTimeoutMs = 600'000;  // for one package
 constexpr auto kUploadRetryTime = 10s;         // covers a restart of the daemon, or the election of a leader
+constexpr auto kLeaderWaitTime = 300s;         // for the masters, if the program cannot run without its upload
 
 struct UploadedPaths : Part {
     explicit UploadedPaths(Session &) {}
@@ -24,21 +25,29 @@ std::string JoinParts(const std::string &first, const std::string &second) {
     return first + (first.empty() || second.empty() ? "" : ",") + second;
 }
 
+// Whether a node's response says that the masters have not responded to it.
+bool LacksLeader(int status, yr_code code) {
+    return status == 504 || (status == 503 && (code == YR_LOST || code == YR_UNREACHABLE));
+}
+
 // Uploads a zip unless the tenant has it, and returns its URI.
 std::string StorePackage(Session &session, const std::string &zip) {
     const std::string name = "code-" + Hex(Sha256(zip)).substr(0, 32) + ".zip";
     std::string path = "/api/packages/ds/" + name + "?tenant=";
     const std::string &bound = session.welcome().tenant;
     for (const char &c : bound.empty() ? session.config().tenant : bound) path += "%" + Hex({&c, 1});
-    const Time give_up = Clock::now() + kUploadRetryTime;
+    const bool is_required = edition::Has(session.config().edition, edition::kCodeFollows);
+    const Time began = Clock::now();
     for (Backoff backoff(20ms, 500ms);; std::this_thread::sleep_until(backoff.Next())) {
         try {
             HttpResponse response = session.node().Http({"GET", path}, After(kRequestTimeoutMs));
             if (response.status == 404) response = session.node().Http({"PUT", path, "", zip}, After(kUploadTimeoutMs));
-            if (response.status != 200) throw ApiError(response.status, response.body);
-            return "ds://" + name;
+            if (response.status == 200) return "ds://" + name;
+            const Error failure = ApiError(response.status, response.body);
+            const bool awaits_leader = is_required && LacksLeader(response.status, failure.code);
+            if (!awaits_leader || Clock::now() > began + kLeaderWaitTime) throw failure;
         } catch (const Error &e) {
-            if (e.code != YR_LOST || Clock::now() > give_up) throw;
+            if (e.code != YR_LOST || Clock::now() > began + kUploadRetryTime) throw;
         }
     }
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,7 @@ const (
 	uploadOp        = "upload the program's code"
 	uploadTimeout   = 10 * time.Minute // for one package
 	uploadRetryTime = 10 * time.Second // covers a restart of the daemon, or the election of a leader
+	leaderWaitTime  = 5 * time.Minute  // for the masters, if the program cannot run without its upload
 	uploadPause     = 200 * time.Millisecond
 )
 
@@ -33,12 +35,13 @@ func (c *Client) uploadCode(ctx context.Context, paths []string, executable stri
 	if nodeIgnoresUploads || core.IsOff(os.Getenv(code.UploadVariable)) {
 		return nil
 	}
-	if c.code, err = c.uploadParts(ctx, paths, executable); err == nil {
+	required := c.session.Edition().Has(edition.CodeFollows) || executable != ""
+	if c.code, err = c.uploadParts(ctx, paths, executable, required); err == nil {
 		return nil
 	}
 	err = fmt.Errorf("%w; if every node has this build at the same paths, set %s=0", err, code.UploadVariable)
 	err = core.Wrap(uploadOp, core.UserCodeLoad, err)
-	if c.session.Edition().Has(edition.CodeFollows) || executable != "" {
+	if required {
 		return err
 	}
 	c.session.ReportOldRule(edition.CodeFollows)
@@ -46,7 +49,7 @@ func (c *Client) uploadCode(ctx context.Context, paths []string, executable stri
 	return nil
 }
 
-func (c *Client) uploadParts(ctx context.Context, paths []string, executable string) (parts []code.Part, _ error) {
+func (c *Client) uploadParts(ctx context.Context, paths []string, executable string, required bool) (parts []code.Part, _ error) {
 	sources, err := code.Find(paths)
 	if err == nil && executable != "" {
 		var program code.Source
@@ -59,7 +62,7 @@ func (c *Client) uploadParts(ctx context.Context, paths []string, executable str
 	for _, source := range sources {
 		zip, err := source.Pack()
 		if err == nil {
-			err = c.storePackage(ctx, source.URI, zip)
+			err = c.storePackage(ctx, source.URI, zip, required)
 		}
 		if err != nil {
 			return nil, err
@@ -78,8 +81,8 @@ func runningFile(executable string) string {
 	return executable
 }
 
-// storePackage uploads a zip unless the tenant has it.
-func (c *Client) storePackage(ctx context.Context, uri string, zip []byte) error {
+// storePackage uploads a zip unless the tenant has it. A required upload waits for masters that the node cannot reach.
+func (c *Client) storePackage(ctx context.Context, uri string, zip []byte, required bool) error {
 	ctx, cancel := context.WithTimeout(ctx, uploadTimeout)
 	defer cancel()
 	path := "/api/packages/" + strings.Replace(uri, "://", "/", 1) + "?tenant=" + url.QueryEscape(c.session.Tenant())
@@ -88,7 +91,9 @@ func (c *Client) storePackage(ctx context.Context, uri string, zip []byte) error
 		if errors.Is(err, core.ObjectNotFound) {
 			err = c.requestPackage(ctx, http.MethodPut, path, zip)
 		}
-		if !errors.Is(err, core.Communication) || time.Since(began) > uploadRetryTime || !retry.Sleep(ctx, uploadPause) {
+		mayPass := errors.Is(err, core.Communication) && time.Since(began) <= uploadRetryTime
+		awaitsLeader := required && errors.As(err, new(noLeaderError)) && time.Since(began) <= leaderWaitTime
+		if !mayPass && !awaitsLeader || !retry.Sleep(ctx, uploadPause) {
 			return err
 		}
 	}
@@ -108,8 +113,17 @@ func (c *Client) requestPackage(ctx context.Context, method, path string, zip []
 		Message string    `json:"message"`
 	}{core.UserCodeLoad, response.Status}
 	_ = json.NewDecoder(response.Body).Decode(&failure) // any other body leaves the status
-	return core.E(method, failure.Code, "%s", failure.Message)
+	err = core.E(method, failure.Code, "%s", failure.Message)
+	if slices.Contains([]core.Code{core.Communication, core.InitConnection, core.DeadlineExceeded}, failure.Code) {
+		return noLeaderError{err}
+	}
+	return err
 }
+
+// noLeaderError is the response of a node to which the masters have not responded.
+type noLeaderError struct{ error }
+
+func (e noLeaderError) Unwrap() error { return e.error }
 
 // withCode returns options whose runtime_env names the uploads.
 func (c *Client) withCode(o InvokeOptions) *InvokeOptions {

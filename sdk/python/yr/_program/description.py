@@ -152,7 +152,9 @@ class Description:
 
         try:
             packed = uploads.PACKERS[key](*source)
-            self._uploads[source] = uploads.store(self._session.node_path(), self._tenant, packed)
+            self._uploads[source] = uploads.store(
+                self._session.node_path(), self._tenant, packed, required=not optional
+            )
         except OSError as e:
             if not optional:
                 raise YRValueError(f"runtime_env['{key}']: {path} cannot be uploaded: {e}") from None

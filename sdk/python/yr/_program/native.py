@@ -47,7 +47,8 @@ def _pack_and_store(session: Session, tenant: str, paths: list[str]) -> list[dic
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as packer:
         while packer.stdout and (line := packer.stdout.readline()):
             part = json.loads(line)
-            uploads.store(session.node_path(), tenant, packer.stdout.read(part.pop("size")))
+            packed = packer.stdout.read(part.pop("size"))
+            uploads.store(session.node_path(), tenant, packed, required=_edition.has(Rule.CODE_FOLLOWS))
             parts.append(part)
         _, message = packer.communicate()
     if packer.returncode:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import hashlib
 import io
+import json
 import os
 import subprocess
+import time
 import zipfile
 from pathlib import Path
 from typing import Any, Callable
@@ -18,21 +20,39 @@ from yr.log import get_logger
 from . import uv
 
 _TIMEOUT = 120.0  # seconds
+_LEADER_WAIT = 300.0  # seconds for which a required upload waits for the masters
+_RETRY_PAUSE = 0.2  # seconds
+_NO_LEADER_CODES = (3002, 4002, 9010)
 
 
-def store(where: Any, tenant: str, data: bytes) -> str:
-    """Upload a zip unless the tenant has it, and return its URI. Raises ``OSError``."""
+def store(where: Any, tenant: str, data: bytes, required: bool = False) -> str:
+    """Upload a zip unless the tenant has it, and return its URI. Raises ``OSError``.
+
+    A ``required`` upload waits for masters that the node cannot reach.
+    """
     name = f"code-{hashlib.sha256(data).hexdigest()[:32]}.zip"
     target = f"/api/packages/ds/{name}?tenant={quote(tenant)}"
     connection = KeptConnection(where)
+    deadline = time.monotonic() + _LEADER_WAIT
     try:
-        for method, body in ("GET", b""), ("PUT", data):
-            status, response = connection.exchange(method, target, "", body, _TIMEOUT)
-            if status == 200:
-                return f"ds://{name}"
+        while True:
+            for method, body in ("GET", b""), ("PUT", data):
+                status, response = connection.exchange(method, target, "", body, _TIMEOUT)
+                if status == 200:
+                    return f"ds://{name}"
+            if not required or not _lacks_leader(status, response) or time.monotonic() > deadline:
+                raise OSError(response.decode(errors="replace").strip())
+            time.sleep(_RETRY_PAUSE)
     finally:
         connection.close()
-    raise OSError(response.decode(errors="replace").strip())
+
+
+def _lacks_leader(status: int, response: bytes) -> bool:
+    """Return whether a node's response says that the masters have not responded to it."""
+    try:
+        return status in (503, 504) and json.loads(response)["code"] in _NO_LEADER_CODES
+    except (ValueError, KeyError, TypeError):  # the response of a proxy
+        return False
 
 
 def zip_files(files: dict[str, bytes]) -> bytes:
