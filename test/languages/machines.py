@@ -46,10 +46,7 @@ class Machines(contextlib.ExitStack):
             node.command = [*UNSHARE, "sh", "-c", mount, self.root / place, self.root / "home", YR]
         resources = json.dumps(json.dumps({place: 1000}))  # ample, so that the node stops no worker to make room
         option = f"-sfunction_agent.args.custom_resources={resources}"
-        # On a loaded machine, a pause can outlast the default timeout.
-        # Instances would then restart from their saved state.
-        values = {"node_unreachable_timeout_s": 60}
-        self.nodes[place] = node.start(option, cpu=128000, memory=128000, values=values, join=self.nodes.get("home"))
+        self.nodes[place] = node.start(option, cpu=128000, memory=128000, join=self.nodes.get("home"))
 
     def install(self, language):
         """Returns a new folder with a program, of which `stale` has an older build."""

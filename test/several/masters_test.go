@@ -4,11 +4,13 @@ package several
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
 	"yr/test/harness/fault"
+	"yr/test/harness/known"
 )
 
 // TestLongLeaderFails takes the leader of three masters away, in every way in turn, while programs work on the others.
@@ -77,6 +79,37 @@ func TestLongNoMasterForAWhile(t *testing.T) {
 	for _, n := range c.Nodes {
 		run(n, warmUp)
 	}
+}
+
+// TestLongADetachedInstanceKeepsItsStateWithoutAMaster pauses the only master. The instance's own node has no fault.
+func TestLongADetachedInstanceKeepsItsStateWithoutAMaster(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 1)
+	p := driver(c.Nodes[1], `
+@yr.instance
+class Counter:
+    count = 0
+
+    def next(self):
+        self.count += 1
+        return self.count
+
+yr.init()
+options = on("b", name="counter", recover_retry_times=3, custom_extensions={"lifecycle": "detached"})
+counter = Counter.options(options).invoke()
+say("counted", yr.get(counter.next.invoke()))
+sys.stdin.readline()
+say("and then", yr.get(counter.next.invoke()))
+counter.terminate()
+`)
+	p.Says("counted 1")
+	c.Nodes[0].Host.Pause()
+	time.Sleep(6 * time.Second) // longer than the unreachable timeout
+	c.Nodes[0].Host.Resume()
+	c.Whole()
+	p.Tell("")
+	said := p.MustEnd()
+	known.Fault(t, "no-leader-restarts-instances", func(t require.TestingT) { require.Contains(t, said, "and then 2") })
 }
 
 // TestLongPowerFailsEverywhere ends everything at one moment. What was promised to be kept is there afterwards, the rest is cleanly gone.
