@@ -329,6 +329,19 @@ func TestWhatMemoryHasNoRoomForWaits(t *testing.T) {
 	require.Equal(t, []string{"1:x", "2:y"}, h.receive(c, 2, 0))
 }
 
+func TestAProducerThatWaitsForMemoryGoesOnWithoutAnAcknowledgment(t *testing.T) {
+	h := newBench(t)
+	p := h.produce(small())
+	h.consume("c")
+	h.n.room = 0
+	h.send(p, "x")
+	p.Wait(1, wire.Wait{What: wire.WaitRoom, Position: h.sent[p] + 1024, Timeout: 60_000})
+	require.NotContains(t, h.p.done, uint64(1))
+	h.n.room = 1 << 20
+	h.pass(retryMemory)
+	require.Equal(t, map[uint64]error{1: nil}, h.p.done)
+}
+
 func TestWhatIsSaidAgainCountsOnce(t *testing.T) {
 	h := newBench(t)
 	p, c := h.produce(small()), h.consume("c")

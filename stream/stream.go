@@ -148,6 +148,7 @@ func (s *Stream) settle() {
 	}
 	if stored > 0 {
 		s.wake()
+		s.serve() // The backlog has kept producers waiting.
 	}
 }
 
