@@ -6,7 +6,10 @@ package mixed
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -45,23 +48,47 @@ func (s *soak) observeValues(ctx context.Context, tenant string, p placement) er
 		return err
 	}
 	defer keys.Close()
-	var names []string
+	names, err := largeKeys(ctx, keys)
+	if errors.Is(err, datasystem.ErrKeyLost) { // A tenant's keys cannot be listed after a loss.
+		names, err = s.recordedKeys(tenant)
+	}
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		stats, err := keys.Stat(ctx, name)
+		if err != nil && !errors.Is(err, datasystem.ErrKeyLost) && !errors.Is(err, datasystem.ErrNotFound) {
+			return err
+		}
+		for _, stat := range stats {
+			p.values[key{yr.Tenant(tenant), stat.Key}] = strings.Fields(stat.Keeper + " " + stat.SecondHolder)
+		}
+	}
+	return nil
+}
+
+func largeKeys(ctx context.Context, keys *datasystem.Client) (names []string, _ error) {
 	for listed, err := range keys.List(ctx, "") {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if listed.Size > 4<<10 {
 			names = append(names, listed.Key)
 		}
 	}
-	if len(names) == 0 {
-		return nil
+	return names, nil
+}
+
+// recordedKeys returns the keys for which a tenant's programs have a file (programs/keys.py), and that of views.
+func (s *soak) recordedKeys(tenant string) ([]string, error) {
+	files, err := os.ReadDir(filepath.Join(s.sharedDir, tenant))
+	names := []string{"view"}
+	for _, file := range files {
+		if name, isKey := strings.CutPrefix(file.Name(), "key-"); isKey {
+			names = append(names, name)
+		}
 	}
-	stats, err := keys.Stat(ctx, names...)
-	for _, stat := range stats {
-		p.values[key{yr.Tenant(tenant), stat.Key}] = strings.Fields(stat.Keeper + " " + stat.SecondHolder)
-	}
-	return err
+	return names, err
 }
 
 func (s *soak) observeHosts(ctx context.Context, p placement) error {
