@@ -158,9 +158,16 @@ func (j judge) during(r report, matches func(event) bool) bool {
 	return slices.ContainsFunc(j.events, func(e event) bool { return e.overlaps(r.Began, r.Ended) && matches(e) })
 }
 
+// nodeOfLostWorker finds a worker's node in the error about its end. A worker runs elsewhere than its step has asked if
+// that node is full, and cannot tell the step where if it is contained or ends in its start.
+var nodeOfLostWorker = regexp.MustCompile(`its (?:worker ended while it ran|process ended) \([^;]*\bnode ([a-d])\b`)
+
 // used reports whether the work has used the node that the fault has struck.
 func (j judge) used(r report, e event) bool {
 	nodes := slices.Concat([]string{j.home}, r.Nodes, e.before.hosts[workload{j.tenant, r.Kind}])
+	if found := nodeOfLostWorker.FindStringSubmatch(r.Text); found != nil && (r.Code == 1007 || r.Code == 3001) {
+		nodes = append(nodes, found[1])
+	}
 	asksLeader := r.Kind == "streams" && r.Code == 421002 // The leader has the name of every stream.
 	if r.Masters || asksLeader {
 		nodes = append(nodes, j.masters...)

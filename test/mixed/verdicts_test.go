@@ -140,6 +140,20 @@ func TestOnlyAFaultOfAUsedNodeExplainsAnError(t *testing.T) {
 	}.check(t, false)
 }
 
+func TestTheErrorAboutALostWorkerTellsItsNode(t *testing.T) {
+	call, instance, other := failed("containers", 3001), failed("streams", 1007), failed("graph", 3002)
+	call.Text = "call f: its worker ended while it ran (the node is shutting down (node c)); see `yr logs`"
+	instance.Text = "instance i: its process ended (the daemon of node c was restarted); see `yr logs`"
+	other.Text = "node c was lost"
+	verdicts{
+		"a call's worker":             {call, on("c", stops), true},
+		"an instance's worker":        {instance, on("c", dies), true},
+		"a fault of another node":     {call, on("d", stops), false},
+		"a drain of that node":        {call, on("c", moves), false},
+		"another error with its name": {other, on("c", dies), false},
+	}.check(t, false)
+}
+
 func TestAKeyIsLostOnlyWithTheNodesOfItsSlot(t *testing.T) {
 	small, read := lost("", 10), lost("", 10)
 	read.Seen = 200
