@@ -20,7 +20,7 @@ import (
 func (c *Cluster) Check() error {
 	file, err := session.Latest(c.Prefix)
 	if err != nil {
-		return nil //nolint:nilerr // no node has started
+		return nil // no node has started
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), Patience) // a test's context has ended before its cleanup
 	defer cancel()
@@ -38,7 +38,7 @@ func (c *Cluster) Check() error {
 		}
 	}
 	cancel()
-	<-answered
+	<-answered //nolint:errcheck // the request was canceled
 	return nil
 }
 

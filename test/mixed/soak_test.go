@@ -148,7 +148,7 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	s.sharedDir = t.TempDir()
 	s.wrongFile, s.usedDir = filepath.Join(s.sharedFolder("results"), "wrong"), s.sharedFolder("used")
 	require.NoError(t, os.WriteFile(s.wrongFile, nil, 0o600))
-	require.NoError(t, os.Chmod(s.wrongFile, 0o666))
+	require.NoError(t, os.Chmod(s.wrongFile, 0o666)) //nolint:gosec // the tenants are other users
 	t.Cleanup(s.keepLogs)
 	for _, n := range s.Nodes {
 		n.Env = []string{store.PoisonVariable + "=1", "TEST_WRONG_RESULTS=" + s.wrongFile, "TEST_USED_NODES=" + s.usedDir}
@@ -182,7 +182,7 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 func (s *soak) sharedFolder(name string) string {
 	folder := filepath.Join(s.sharedDir, name)
 	require.NoError(s.t, os.Mkdir(folder, 0o700))
-	require.NoError(s.t, os.Chmod(folder, 0o777))
+	require.NoError(s.t, os.Chmod(folder, 0o777)) //nolint:gosec // the tenants are other users
 	return folder
 }
 
