@@ -82,11 +82,11 @@ def run_together(steps: Sequence[Step], jobs: int) -> Iterator[tuple[Step, Outco
 
 
 def run_in_phases(steps: Sequence[Step], jobs: int) -> Iterator[tuple[Step, Outcome]]:
-    """Yields each step when it has ended. Steps whose tests run compilers come last, one at a time."""
+    """Yields each step when it has ended. Steps that run alone come last, one at a time."""
     yield from ((step, Outcome(skips=Counter([step.skip]))) for step in steps if step.skip)
     runnable = [step for step in steps if not step.skip]
-    yield from run_together([step for step in runnable if not step.compiles], jobs)
-    yield from run_together([step for step in runnable if step.compiles], 1)
+    yield from run_together([step for step in runnable if not step.runs_alone], jobs)
+    yield from run_together([step for step in runnable if step.runs_alone], 1)
 
 
 def report(step: Step, outcome: Outcome, logs: Path, target: str = "test") -> None:

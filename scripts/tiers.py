@@ -91,7 +91,7 @@ class Step:
     commands: list[Command]
     needs: list[str] = field(default_factory=list)  # command lines that install or build; all run before any test
     binaries: list[tuple[str, str]] = field(default_factory=list)  # the variants and packages of its Go tests
-    compiles: bool = False  # the tests themselves run compilers, so no other step runs beside them
+    runs_alone: bool = False  # the tests run compilers or many workers, which would delay the tests of other steps
     skip: str = ""  # why this machine cannot run the step
 
     def needing(self, *lines: str) -> Step:
@@ -107,8 +107,8 @@ class Step:
         return self.needing("make -s last-release").under("env", LAST_RELEASE)
 
     def alone(self) -> Step:
-        """Returns the step marked as one whose tests run compilers."""
-        return replace(self, compiles=True)
+        """Returns the step marked as one beside which no other runs."""
+        return replace(self, runs_alone=True)
 
 
 def joined(name: str, *steps: Step) -> Step:
@@ -210,7 +210,6 @@ def more_steps() -> list[Step]:
     system = go_test("system", ["test", *below("test/mixed/", "test/harness/")], f"skip={any_of(GO_PROGRAMS)}")
     return [
         go_test("nodes", ["test/several"]),
-        go_test("trees", ["test/mixed"], "run=^TestTrees$", variant="long"),
         suite("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
         suite("tasks", "test/tasks").needing(*setup("multinode")),
         system.needing(*setup("multinode")),  # not beside `nodes`, because both run several tests at a time
@@ -231,6 +230,7 @@ def more_steps() -> list[Step]:
         go_test("sim", below("test/sim/"), f"skip={FIRST_SEED}"),
         race("race", outside(*GO_END_TO_END, "cli/", "scripts/"), f"skip={any_of(SLOW_UNDER_RACE)}"),
         pytest("types", TYPE_CHECKERS).needing(*setup("pyright")),
+        go_test("trees", ["test/mixed"], "run=^TestTrees$", variant="long").alone(),
         go_test("go-example", below("examples/")).alone(),
     ]
 

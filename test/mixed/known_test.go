@@ -109,7 +109,7 @@ func (f failure) step() tree.Step {
 	return step
 }
 
-func (f failure) isRefusal() bool { return f.Symptom == tree.Error && f.Entry.IsRefusal() }
+func (f failure) isRefusal() bool { return f.Symptom == tree.Error && f.IsRefusal() }
 
 // isStarved reports whether work has found no worker: it hangs, or its wait has a limit.
 func (f failure) isStarved() bool {

@@ -35,16 +35,16 @@ type search struct {
 	first uint64 // the seed of its first program
 
 	mu         sync.Mutex
-	begun      int              // programs
+	begun      uint64              // programs
 	withFaults int              // of those, how many ran again under their faults
-	known      map[string][]int // the numbers of the programs that showed each known fault
-	unknown    map[int]failure
+	known      map[string][]uint64 // the numbers of the programs that showed each known fault
+	unknown    map[uint64]failure
 }
 
-func setting(t *testing.T, name string, usual int) int {
-	value, err := strconv.Atoi(cmp.Or(os.Getenv(name), strconv.Itoa(usual)))
+func setting(t *testing.T, name string, usual int) uint16 {
+	value, err := strconv.ParseUint(cmp.Or(os.Getenv(name), strconv.Itoa(usual)), 10, 16)
 	require.NoError(t, err, name)
-	return value
+	return uint16(value)
 }
 
 func prepareTrees(t *testing.T) {
@@ -70,12 +70,12 @@ func TestTrees(t *testing.T) {
 	prepareTrees(t)
 	count, minutes := setting(t, "YR_TREES", 30), setting(t, "YR_TREE_MINUTES", 0)
 	seeds.Run(t, 1, func(t *testing.T, seed uint64) {
-		s := &search{t: t, first: seed * programsOfSeed, known: map[string][]int{}, unknown: map[int]failure{}}
+		s := &search{t: t, first: seed * programsOfSeed, known: map[string][]uint64{}, unknown: map[uint64]failure{}}
 		began := time.Now()
 		inLanes(t, func() bool {
 			s.mu.Lock()
 			number := s.begun
-			more := number < count
+			more := number < uint64(count)
 			if minutes > 0 {
 				more = number < programsOfSeed && time.Since(began) < time.Duration(minutes)*time.Minute
 			}
@@ -127,9 +127,9 @@ func nameOf(t *testing.T, name string, f failure) string {
 	return fault.name
 }
 
-func (s *search) try(number int) {
+func (s *search) try(number uint64) {
 	name := fmt.Sprint("program=", number)
-	f, hadFaults := failureOf(s.t, name, tree.Draw(s.first+uint64(number)))
+	f, hadFaults := failureOf(s.t, name, tree.Draw(s.first+number))
 	var fault string
 	if f != nil {
 		fault = nameOf(s.t, name, *f)
@@ -158,14 +158,14 @@ func (s *search) summarize(took time.Duration) {
 
 // shrinkUnknown fails the test for each unknown failure, and shrinks the shortest program of each class.
 func (s *search) shrinkUnknown() {
-	numbers := slices.SortedFunc(maps.Keys(s.unknown), func(a, b int) int {
+	numbers := slices.SortedFunc(maps.Keys(s.unknown), func(a, b uint64) int {
 		return len(s.unknown[a].Program.String()) - len(s.unknown[b].Program.String())
 	})
 	left, shrunk := time.Duration(setting(s.t, "YR_SHRINK_MINUTES", 10))*time.Minute, map[string]bool{}
 	for _, number := range numbers {
 		f, began := s.unknown[number], time.Now()
 		if !shrunk[f.Class()] && left > 0 {
-			shrunk[f.Class()], f = true, shrink(s.t, s.first+uint64(number), f, left, "")
+			shrunk[f.Class()], f = true, shrink(s.t, s.first+number, f, left, "")
 			left -= time.Since(began)
 		}
 		s.t.Errorf("program %d: %v\n%v\nfaults: %v\nto run it again, save it and type: make soak-trees PROGRAM=FILE",

@@ -115,9 +115,9 @@ func (r *treeRun) startDriver(withFaults bool) *harness.Program {
 	})
 	for name, content := range map[string][]byte{"run.json": run, "journal": nil} {
 		require.NoError(t, os.WriteFile(filepath.Join(r.folder, name), content, 0o600))
-		require.NoError(t, os.Chmod(filepath.Join(r.folder, name), 0o666))
+		require.NoError(t, os.Chmod(filepath.Join(r.folder, name), 0o666)) //nolint:gosec // Each tenant has its own user.
 	}
-	require.NoError(t, os.Chmod(r.folder, 0o777))
+	require.NoError(t, os.Chmod(r.folder, 0o777)) //nolint:gosec // the same
 	return home.Command("env", "--chdir="+code, "YR_AGENT_SOCKET="+home.Session.Socket,
 		harness.Python(t), "-c", "import tree; tree.main()", r.folder, r.program.Tenant, "", "")
 }

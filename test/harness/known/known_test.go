@@ -11,7 +11,7 @@ import (
 // endOf returns how Fault ends a test with these assertions.
 func endOf(t *testing.T, assertions func(require.TestingT)) string {
 	test := &recordedTest{TB: t, end: make(chan string)}
-	go Fault(test, "example", assertions)
+	go Fault(test, "example", assertions) //nolint:govet // Its Fatalf is that of recordedTest.
 	return <-test.end
 }
 

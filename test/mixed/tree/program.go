@@ -162,9 +162,10 @@ func (p Program) String() string {
 	var out strings.Builder
 	depth := 0
 	for i, c := range text {
-		if c == '[' {
+		switch c {
+		case '[':
 			depth++
-		} else if c == ']' {
+		case ']':
 			depth--
 		}
 		out.WriteByte(c)
