@@ -5,6 +5,7 @@ package mixed
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -65,7 +66,7 @@ var knownFaults = []knownFault{
 		return f.Fills() && f.Operation == "stream" && f.Code == timedOut
 	}},
 
-	{name: "jobs-hold-cores", needsShortage: true, matches: func(f failure) bool {
+	{name: "jobs-keep-reservations", needsShortage: true, matches: func(f failure) bool {
 		return f.isStarved() && f.hasWork(func(_ *tree.Work, inside []*tree.Work) bool { return hasKind(inside, tree.Job) })
 	}},
 	{name: "nested-calls-beside-busy-worker", needsShortage: true, matches: func(f failure) bool {
@@ -76,6 +77,10 @@ var knownFaults = []knownFault{
 		return f.isStarved() && f.hasNested(tree.Task, tree.Actor, tree.Service)
 	}},
 
+	{name: "refusal-spends-retry", needsShortage: true, matches: func(f failure) bool {
+		w := f.step().Start
+		return f.Symptom == tree.Repeat && f.Cluster.Store != tree.Ample && (w.Kind == tree.Task || w.Retries > 0)
+	}},
 	{name: "stream-refuses-before-spilling", needsShortage: true, matches: func(f failure) bool {
 		return f.isRefusal() && f.Operation == "stream"
 	}},
@@ -85,10 +90,10 @@ var knownFaults = []knownFault{
 		})
 	}},
 	{name: "idle-objects-shrink-share", needsShortage: true, matches: func(f failure) bool {
-		return f.isRefusal() && strings.Contains(f.Text, "has a share of") &&
-			f.hasWork(func(w *tree.Work, _ []*tree.Work) bool {
-				return w.Kind == tree.Driver && w.Tenant != f.Tenant && len(w.Steps) > 0
-			})
+		var shareMB float64
+		_, share, _ := strings.Cut(f.Text, "has a share of ")
+		_, err := fmt.Sscanf(share, "%fMiB", &shareMB)
+		return f.isRefusal() && err == nil && shareMB*tree.MB < float64(tree.Expect(f.Program).Node.Store/2)
 	}},
 	{name: "work-in-turn-fails-together", needsShortage: true, matches: func(f failure) bool {
 		return f.isRefusal() && f.hasWork(func(w *tree.Work, _ []*tree.Work) bool { return w.MoreCopies > 0 })
@@ -150,7 +155,7 @@ func readTree(t *testing.T, path string) (p tree.Program) {
 	return p
 }
 
-func TestNoKnownFaultHidesAWrongResultOrABrokenDaemon(t *testing.T) {
+func TestNoKnownFaultHidesAWrongResultOrABrokenDaemonInARunWithoutFaults(t *testing.T) {
 	for _, fault := range knownFaults {
 		p := readTree(t, filepath.Join("known", fault.name+".json"))
 		for _, symptom := range []tree.Symptom{tree.Wrong, tree.Broken} {

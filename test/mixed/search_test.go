@@ -36,7 +36,7 @@ type search struct {
 
 	mu         sync.Mutex
 	begun      uint64              // programs
-	withFaults int              // of those, how many ran again under their faults
+	withFaults int                 // of those, how many ran again under their faults
 	known      map[string][]uint64 // the numbers of the programs that showed each known fault
 	unknown    map[uint64]failure
 }
@@ -51,7 +51,6 @@ func prepareTrees(t *testing.T) {
 	if err := lab.Available(); err != nil {
 		t.Skip(err)
 	}
-	t.Setenv("TMPDIR", "/run") // as in startSoak
 }
 
 // inLanes calls next until it returns false, several times at once, because a run mostly waits.

@@ -82,7 +82,6 @@ func startTree(t *testing.T, p tree.Program) *treeRun {
 	settings := []string{
 		"-s", fmt.Sprintf("values.tenants.writable_dirs=[%q]", r.folder),
 		"-s", fmt.Sprintf("values.packages.dir=%q", filepath.Join(r.Nodes[0].Prefix, "packages")),
-		"-s", fmt.Sprintf("ds_worker.args.spill_directory=%q", filepath.Join(r.Nodes[0].Prefix, "spill")),
 		"-s", "values.actors.timeout_seconds=3600", // A method may wait for much other work.
 		"-s", fmt.Sprint("values.shared_memory_num=", size.Store/tree.MB+1),
 		"-s", fmt.Sprint("values.ds_worker.spill=", p.Cluster.SpillsKeys),

@@ -13,11 +13,12 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Callable, Optional
 
 import tree_data as data
 import yr
+from labels import expect
 from tree_place import Fields, Place, code_of
 
 MODULUS = 1_000_000_007  # interpret.go
@@ -35,13 +36,13 @@ def _combine(factor: int, first: Number, *others: Number) -> Number:
     return None if first is None or len(numbers) < len(others) else (first * factor + sum(numbers)) % MODULUS
 
 
-def copy_of(place: Place) -> int:
-    """Return the number of the copy that runs at a place."""
+def _copy_of(place: Place) -> int:
     return int(place.path.rsplit(".", 2)[1])
 
 
-def perform(place: Place, given: Any) -> Any:
-    """Run one attempt of one copy of work, and return its value."""
+def perform(at: Sequence[str], given: Any) -> Any:
+    """Run one attempt of one copy of work at a place, and return its value."""
+    place = Place(*at)
     work, earlier = place.work, place.count_start()
     step, _, stage = place.path.rsplit(".", 2)
     number = None
@@ -65,11 +66,26 @@ def perform(place: Place, given: Any) -> Any:
                 results.pop()
         if work.stays:
             _stay(place, work.stays)
-    if copy_of(place) == 0 and int(stage) == work.more_stages and earlier < work.failures:
+    if _copy_of(place) == 0 and int(stage) == work.more_stages and earlier < work.failures:
         if work.exits:
             os._exit(EXIT_STATUS)
         raise ValueError(PLANNED)
     return data.encode(place, _combine(31, number, *results), work.output, work.views)
+
+
+class Performer:
+    """Runs work in an instance."""
+
+    def __init__(self, step: list[str], given: Any) -> None:
+        expect(data.decode(Place(*step), given, Place(*step).work.input), 0)
+        self.last_copy = 0
+
+    def perform(self, place: list[str], given: Any) -> Any:
+        """Run work after all earlier copies."""
+        copy = _copy_of(Place(*place))
+        expect(max(copy, self.last_copy), copy)
+        self.last_copy = copy
+        return perform(place, given)
 
 
 @contextlib.contextmanager
@@ -120,7 +136,7 @@ class Started:
     """The copies of one step, from their start until their results."""
 
     def __init__(self, step: Place, parent_input: Number) -> None:
-        import tree_kinds  # which imports this module
+        import tree_kinds  # It imports this module, and is slow to import for a worker that starts nothing.
 
         self.step, self.work, self.began = step, step.work, time.time()
         self.cleanup = contextlib.ExitStack()
@@ -201,7 +217,7 @@ class Started:
         if work.cancelled:
             stopped = isinstance(error, yr.tasks.Cancelled) or "cancelled" in str(error) or "STOPPED" in str(error)
             return "cancelled" if stopped else ""
-        if work.exits and work.failures > work.retries and (copy_of(place) == 0 or work.kind == "instance"):
+        if work.exits and work.failures > work.retries and (_copy_of(place) == 0 or work.kind == "instance"):
             lost = code_of(error) in LOST_WORKER or isinstance(error, yr.tasks.Failed)
             return "failed" if lost else ""
         return "failed" if PLANNED in str(error) else ""

@@ -13,7 +13,6 @@ from typing import Any
 import yr
 from labels import check, expect, make
 from tree_place import Fields, Place, code_of
-from yr.datasystem import KVClient
 
 SMALL_VALUE = 200  # fit.go
 FILLING_SIZE = 400_000
@@ -126,6 +125,8 @@ def receive_elements(consumer: Any, work: Fields, senders: int) -> None:
 
 def count_under_lock(place: Place) -> None:
     """Increment the tenant's counter in two operations, between which a second holder would lose an increment."""
+    from yr.datasystem import KVClient  # Few workers need it.
+
     client = KVClient(token=place.token if place.tenant else "")
     client.init()
     with client.lock("lock", ttl_second=15, timeout=600) as lock:

@@ -20,7 +20,7 @@ from typing import Any, Callable, NamedTuple
 import tree
 import yr
 from labels import expect
-from tree_data import decode, encode
+from tree_data import encode
 from tree_place import Fields, Place
 from yr import actors
 
@@ -59,7 +59,7 @@ class Starter:
 
     def call(self, place: Place, given: Any) -> Copy:
         """Call a function, or a chain of functions."""
-        self.remote = self.remote or yr.invoke(**self._options(retry_times=self.work.retries))(perform)
+        self.remote = self.remote or yr.invoke(**self._options(retry_times=self.work.retries))(tree.perform)
         for stage in range(1 + self.work.more_stages):
             given = self.remote.invoke(list(place._replace(path=f"{place.path[:-1]}{stage}")), given)
         return Copy(lambda: yr.get(given), given.done, lambda: yr.cancel(given))
@@ -68,7 +68,7 @@ class Starter:
         """Call a method of the step's instance."""
         if self.remote is None:
             value = encode(self.step, 0, self.work.input, self.work.views)
-            remote = yr.instance(**self._options(recover_retry_times=self.work.retries))(Performer)
+            remote = yr.instance(**self._options(recover_retry_times=self.work.retries))(tree.Performer)
             self.remote = remote.invoke(list(self.step), yr.put(value) if self.work.via == "object" else value)
             self.cleanup.callback(self.remote.terminate)
         ref = self.remote.perform.invoke(list(place), given)
@@ -105,7 +105,7 @@ class Starter:
 
     def thread(self, place: Place, given: Any) -> Copy:
         """Run the work in a thread of this process."""
-        return self._in_thread(perform, place, given)
+        return self._in_thread(tree.perform, place, given)
 
     def job(self, place: Place, given: Any) -> Copy:
         """Submit a job, which returns its value in a key."""
@@ -192,32 +192,12 @@ def deploy(place: Place, steps: list[Fields]) -> None:
         actors.register(TreeActor)
 
 
-def perform(place: Sequence[str], given: Any) -> Any:
-    """Run work in a function's worker or a thread."""
-    return tree.perform(Place(*place), given)
-
-
-class Performer:
-    """Runs work in an instance."""
-
-    def __init__(self, step: list[str], given: Any) -> None:
-        expect(decode(Place(*step), given, Place(*step).work.input), 0)
-        self.last_copy = 0
-
-    def perform(self, place: list[str], given: Any) -> Any:
-        """Run work after all earlier copies."""
-        copy = tree.copy_of(Place(*place))
-        expect(max(copy, self.last_copy), copy)
-        self.last_copy = copy
-        return perform(place, given)
-
-
 def perform_in_task(place: list[str], given: Any) -> Any:
     """Run work in a task. If it starts other work or sleeps, it runs in a step, so that a replay does not repeat it."""
     work = Place(*place).work
     if not work.steps and not work.pause_ms:
-        return perform(place, given)
-    value = yr.step(perform)(place, given)
+        return tree.perform(place, given)
+    value = yr.step(tree.perform)(place, given)
     if work.pause_ms:
         yr.tasks.sleep(0.15)
     return value
@@ -236,7 +216,7 @@ class TreeActor(actors.Actor[Calls]):
     def perform(self, place: list[str], given: bytes | None) -> bytes:
         """Run work, and count the call."""
         self.state.count += 1
-        return bytes(perform(place, given))
+        return bytes(tree.perform(place, given))
 
     def calls(self) -> int:
         """Return the number of calls that have succeeded."""
@@ -245,4 +225,4 @@ class TreeActor(actors.Actor[Calls]):
 
 def handler(event: dict[str, Any], context: Any) -> str:
     """Run work in a service."""
-    return bytes(perform(event["place"], event["given"] and event["given"].encode())).decode()
+    return bytes(tree.perform(event["place"], event["given"] and event["given"].encode())).decode()
