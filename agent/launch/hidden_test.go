@@ -183,3 +183,17 @@ func TestLandlockHidesAReadableFileThatGetsAHiddenNameFromNewWorkers(t *testing.
 	read := earlier("file")
 	known.Fault(t, "landlock-renamed-file", func(t require.TestingT) { require.Empty(t, read) })
 }
+
+func TestLandlockLetsAWorkerCreateAFileBesideAHiddenPathThatDoesNotExist(t *testing.T) {
+	top := t.TempDir()
+	f, _ := protectedFixture(t, protect.Landlock, func(o *Options) {
+		hidden := append(o.Tenants.Hidden(), top+"/shared/absent")
+		o.Tenants.Hidden = func() []string { return hidden }
+		o.Tenants.Writable = []string{top + "/shared", top + "/other"}
+	})
+	require.NoError(t, os.Mkdir(top+"/shared", 0o700))
+	require.NoError(t, os.Mkdir(top+"/other", 0o700))
+	f.start(fmt.Sprintf("import os\nos.system('cd %s; touch shared/new; touch other/new')", top), as("lab"))
+	eventually(t, "the worker has tried both folders", func() bool { return unix.Access(top+"/other/new", unix.F_OK) == nil })
+	known.Fault(t, "landlock-refuses-new-files", func(t require.TestingT) { require.FileExists(t, top+"/shared/new") })
+}

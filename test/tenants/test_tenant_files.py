@@ -5,13 +5,16 @@ All files lie below pytest's temporary folder, which only its owner can enter.
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import os
 import shlex
+import signal
 import site
 import subprocess
 import sys
+import tempfile
 import venv
 from collections.abc import Iterator
 from pathlib import Path
@@ -97,7 +100,9 @@ def test_a_worker_reads_no_credentials_and_no_other_tenants_files(node: Node, tm
     assert visit(node, "shop") == dict.fromkeys(of_shop, 2)
 
 
-def test_a_replaced_hidden_file_is_covered_for_a_worker_of_an_earlier_daemon(tmp_path: Path) -> None:
+@contextlib.contextmanager
+def hiding_a_key(tmp_path: Path) -> Iterator[tuple[Node, Path, Path]]:
+    """Yields a node, a readable folder in which "key" is hidden, and that folder as a running worker sees it."""
     require("users")
     shared = tmp_path / "shared"
     shared.mkdir()
@@ -106,7 +111,11 @@ def test_a_replaced_hidden_file_is_covered_for_a_worker_of_an_earlier_daemon(tmp
     with Node(tmp_path / "node").start(values=values) as node:
         (tmp_path / "pid.py").write_text("import os\ndef get(event, context): return os.getpid()")
         node.yr("deploy", tmp_path / "pid.py:get", "--name", "demo/pid", "--tenant", "lab")
-        of_worker = Path(f"/proc/{int(node.http('/invocations/lab/demo/pid/', '{}'))}/root{shared}")
+        yield node, shared, Path(f"/proc/{int(node.http('/invocations/lab/demo/pid/', '{}'))}/root{shared}")
+
+
+def test_a_replaced_hidden_file_is_covered_for_a_worker_of_an_earlier_daemon(tmp_path: Path) -> None:
+    with hiding_a_key(tmp_path) as (node, shared, of_worker):
         crashed = node.daemon()
         node.crash()
         until(lambda: node.daemon() != crashed)
@@ -115,6 +124,38 @@ def test_a_replaced_hidden_file_is_covered_for_a_worker_of_an_earlier_daemon(tmp
             (shared / "draft").rename(shared / name)
             until(lambda: (of_worker / "key").read_text() == "")
         assert (of_worker / "notes").read_text() == "new"
+
+
+@pytest.mark.known_fault("hidden-file-is-covered-late", raises=pytest.fail.Exception)
+def test_a_replaced_hidden_file_stays_hidden_while_the_daemon_is_paused(tmp_path: Path) -> None:
+    with hiding_a_key(tmp_path) as (node, shared, of_worker):
+        (shared / "key").write_text("old")
+        until(lambda: (of_worker / "key").read_text() == "")
+        daemon = node.daemon()
+        os.kill(daemon, signal.SIGSTOP)
+        try:
+            threads = list(Path(f"/proc/{daemon}/task").iterdir())
+            until(lambda: all("T (stopped)" in (thread / "status").read_text() for thread in threads))
+            (shared / "draft").write_text("new")
+            (shared / "draft").rename(shared / "key")
+            seen = (of_worker / "key").read_text()
+        finally:
+            os.kill(daemon, signal.SIGCONT)
+    if seen:
+        pytest.fail(f"the worker sees {seen!r}")
+
+
+@pytest.mark.known_fault("successor-reads-tenants-files", raises=pytest.fail.Exception)
+@pytest.mark.parametrize("protection", ["users"], indirect=True)
+def test_a_new_tenant_cannot_read_the_private_files_of_a_removed_one_of_its_name(node: Node) -> None:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        os.chmod(folder, 0o1777)
+        private = Path(folder, "private")
+        job(node, "former", f"umask 077; echo secret >{private}")
+        assert readable(node, "lab", private) == []
+        node.yr("tenants", "remove", "former", "--yes")
+        if private.exists() and readable(node, "former", private):
+            pytest.fail("the new tenant reads the file")
 
 
 def test_a_service_whose_code_is_in_a_private_folder_is_told_so(node: Node, tmp_path: Path) -> None:

@@ -49,6 +49,19 @@ def test_a_revocation_ends_a_local_program(shared_nodes):
 
 
 @pytest.mark.edition("")
+@pytest.mark.known_fault("session-outlives-rotation", raises=pytest.fail.Exception)
+def test_a_rotation_that_revokes_tokens_ends_a_remote_session_of_the_old_token(tmp_path):
+    with Node(tmp_path).start() as node:
+        former = Team("default", node)
+        former.token = node.token
+        with former.python("console.py", remote=True) as program:
+            assert program("yr.kv_write('before', b'1')") == [None]
+            node.yr("credentials", "rotate", "--revoke-tokens")
+            assert former.ask("GET", "/yr/v1/whoami")[0] == 401
+            if program("yr.kv_write('after', b'1')") == [None]:
+                pytest.fail("the session still writes")
+
+
 def test_a_worker_is_an_administrator_until_the_edition_is_raised(tmp_path):
     with Node(tmp_path).start() as node:
         team, whoami = Team("lab", node), ("job", "submit", "--", f"yr token whoami --log-dir-prefix {tmp_path}")
@@ -87,6 +100,25 @@ def test_ids_keep_their_tenant_through_crashes_and_the_departure_of_their_node(t
             assert FOREIGN in other_team(f"yr.get(unpack({handle!r}).add.invoke(3))")
             assert colleague(f"yr.get(unpack({handle!r}).tenants.invoke()), yr.get(held)") == [[["shop"], "order"]]
         assert [row["tenant"] for row in json.loads(first.yr("list", "instances", "-o", "json"))] == ["shop"]
+
+
+@pytest.mark.long
+@pytest.mark.known_fault("object-of-lost-node-has-no-tenant", raises=pytest.fail.Exception)
+def test_the_copy_of_an_object_keeps_its_tenant_when_its_node_is_lost(tmp_path):
+    with two_nodes(tmp_path) as nodes:
+        first, second = nodes.values()
+        shop, lab, operator = Team("shop", first), Team("lab", first), Team("default", first)
+        operator.token = first.token
+        with shop.python("console.py", node=second) as maker, operator.python("console.py") as reader:
+            [id] = maker("(kept := yr.put('order' * 100_000)).id")
+            assert reader(f"yr.get(held := ObjectRef({id!r}))[:5]") == ["order"]  # the first node now has a copy
+            second.power_off()
+            until(lambda: "unreachable" in first.yr("nodes"))
+            first.yr("give-up", "second")
+            until(lambda: "lost" in first.yr("nodes"))
+            with lab.python("console.py") as other_team:
+                if other_team(f"read({id!r})[:5]") == ["order"]:
+                    pytest.fail("another tenant reads the object")
 
 
 def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(tmp_path):
