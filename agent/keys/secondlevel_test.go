@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"yr/agent/keys"
 	"yr/pkg/yr"
+	"yr/test/harness/known"
 )
 
 // shelf is a second level whose work is done when the test says so.
@@ -272,6 +275,29 @@ func TestADeletedKeyIsNotThereAgain(t *testing.T) {
 	s.do()
 	want(t, "answered", over, true)
 	want(t, "left in the second level", len(s.kept), 0)
+}
+
+func TestADeletedKeyStaysDeletedIfItsNodeDiesDuringALateSave(t *testing.T) {
+	s := newShelf()
+	n := onShelf(t, s)
+	n.begin("k", "v", yr.WriteBack)
+	require.Len(t, s.work, 1)
+	slowSave := s.work[0]
+	s.work = nil
+	deleted := false
+	n.Names(&keys.Names{What: keys.Delete, Keys: list("k")}, func(failed []keys.Outcome, err error) {
+		deleted = len(failed) == 0 && err == nil
+	})
+	s.do()
+	require.True(t, deleted)
+
+	slowSave()
+	s.work = nil // the node dies before it has deleted the saved value
+	var found []keys.Found
+	onShelf(t, s).Get(&keys.Get{Keys: list("k")}, func(f []keys.Found) { found = slices.Clone(f) })
+	s.do()
+	require.Len(t, found, 1)
+	known.Fault(t, "deleted-key-returns", func(t require.TestingT) { require.Equal(t, yr.ObjectNotFound, found[0].Code) })
 }
 
 func TestAfterTheLossOfAllMemoryTheSecondLevelHasTheKeys(t *testing.T) {

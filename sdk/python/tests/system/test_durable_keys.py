@@ -51,3 +51,24 @@ def test_durable_keys_are_limited_by_disk(tmp_path, count):
         check(client)
         assert client.increment("orders", write_mode=DURABLE) == 42
         assert len(client.list_keys("order:")) == count - 1
+
+
+@pytest.mark.long
+@pytest.mark.known_fault("fence-goes-back", raises=pytest.fail.Exception)
+def test_the_fence_of_a_lock_grows_across_a_second_restore_of_one_backup(tmp_path):
+    def next_fence(node):
+        with client_of(node).lock("report", ttl_second=30, timeout=60) as lock:
+            return lock.fence
+
+    with Node(tmp_path / "lost").start() as lost:
+        token = lost.token
+        lost.yr("backup", tmp_path / "backup")
+    with Node(tmp_path / "first") as first:
+        first.yr("restore", tmp_path / "backup")
+        first.start("--token", token).stop()
+        earlier = next_fence(first.start())  # the restart has raised the fences by a large step
+    with Node(tmp_path / "second") as second:
+        second.yr("restore", tmp_path / "backup")
+        fence = next_fence(second.start("--token", token))
+    if fence <= earlier:
+        pytest.fail(f"fence {fence} follows {earlier}")

@@ -26,14 +26,14 @@ SEED = int(os.environ.get("YR_SEED", "1"))
 
 
 class Master(Node):
-    """One of three masters, which keeps its addresses when it restarts."""
+    """One of several masters, which keeps its addresses when it restarts."""
 
     free_ports = ()
 
-    def __init__(self, folder: Path, index: int) -> None:
+    def __init__(self, folder: Path, index: int, count: int) -> None:
         super().__init__(folder / str(index))
         self.prefix.mkdir()
-        self.hosts = [f"127.77.{os.getpid() % 256}.{n}" for n in (1, 2, 3)]
+        self.hosts = [f"127.77.{os.getpid() % 256}.{n + 1}" for n in range(count)]
         self.host = self.hosts[index]
 
     def begin(self) -> None:
@@ -46,16 +46,17 @@ class Master(Node):
 
 
 def start_together(masters: list[Master]) -> None:
-    with ThreadPoolExecutor(3) as pool:
+    with ThreadPoolExecutor(len(masters)) as pool:
         list(pool.map(Master.begin, masters))
 
 
 @pytest.fixture
-def masters(tmp_path: Path) -> Iterator[list[Master]]:
+def masters(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[list[Master]]:
+    count = getattr(request, "param", 3)
     (tmp_path / "token").touch(0o600)
     (tmp_path / "token").write_text(os.urandom(32).hex())
     with contextlib.ExitStack() as stack:
-        nodes = [stack.enter_context(Master(tmp_path, index)) for index in range(3)]
+        nodes = [stack.enter_context(Master(tmp_path, index, count)) for index in range(count)]
         start_together(nodes)
         yield nodes
 
@@ -68,6 +69,18 @@ def test_the_cache_outlives_a_stop_of_all(masters: list[Master]) -> None:
         master.stop()
     start_together(masters[::-1])
     assert _files.connect(**masters[0].options()).get(keys) == values
+
+
+@pytest.mark.known_fault("five-masters-lose-cache", raises=pytest.fail.Exception)
+@pytest.mark.parametrize("masters", [5], indirect=True)
+def test_the_cache_outlives_a_stop_of_five_masters(masters: list[Master]) -> None:
+    keys = [f"k{n}" for n in range(300)]
+    assert _files.connect(**masters[0].options()).mset(keys, keys, WriteMode.NONE_L2_CACHE_EVICT) == []
+    for master in masters:
+        master.stop()
+    start_together(masters[::-1])
+    if missing := _files.connect(**masters[0].options()).exist(keys).count(False):
+        pytest.fail(f"{missing} of {len(keys)} keys are missing")
 
 
 class History:
