@@ -13,6 +13,7 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/test/harness/known"
 )
 
 func TestWorkThatDoesNotFitRunsOnAnotherNode(t *testing.T) {
@@ -338,6 +339,24 @@ func TestWorkGoesOnWhileTheHirersDaemonRestarts(t *testing.T) {
 	})
 }
 
+func TestACallForAWorkerThatItsHostWasStoppingSurvivesACrashOfThatDaemon(t *testing.T) {
+	var result outcome
+	synctest.Test(t, func(t *testing.T) {
+		_, nodes := newLab(t, cores(1), cores(2))
+		host, whole := nodes[1], &wirepb.Options{Cpu: 2000}
+		d, neighbor := nodes[0].driver(&wirepb.Hello{RecycleMs: 300_000}), host.driver(&wirepb.Hello{})
+		f := d.define(whole)
+		require.Equal(t, yr.OK, d.result(d.call(f, "linger")).code)
+		neighbor.call(neighbor.define(whole), "echo") // the idle worker has to make room
+		host.untilHeld()
+		id := d.call(f, "echo ran")
+		synctest.Wait()
+		host.crash()
+		result = d.result(id)
+	})
+	known.Fault(t, "crash-fails-unstarted-call", func(t require.TestingT) { require.Equal(t, "ran", result.text) })
+}
+
 func TestWorkGoesOnWhileTheHostsDaemonRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, nodes := newLab(t, cores(1), cores(3))
@@ -462,4 +481,27 @@ func TestAStoppingNodeDoesNotEndOtherNodesJobs(t *testing.T) {
 			require.Equal(t, "2", d.result(d.call(counter, "count")).text)
 		})
 	}
+}
+
+func TestACallKeepsItsTimeoutOnANodeWhoseClockIsAhead(t *testing.T) {
+	var result outcome
+	synctest.Test(t, func(t *testing.T) {
+		_, nodes := newLab(t, cores(1), cores(1))
+		nodes[1].current().SkewClock(time.Minute)
+		creator, caller := nodes[1].driver(&wirepb.Hello{}), nodes[0].driver(&wirepb.Hello{})
+		_, instance := creator.create("", &wirepb.Options{Cpu: 500}, "")
+		creator.event(instance, yr.StateRunning)
+		caller.numbers++
+		caller.send(wire.AppendMessage(nil, wire.Bind, 0, &wirepb.Bind{Number: caller.numbers, InstanceId: instance[:]}))
+		require.Equal(t, yr.OK, caller.result(caller.call(caller.numbers, "sleep 2s")).code, "without a deadline")
+
+		id := caller.id()
+		tail := wire.AppendTail(nil, &wire.Tail{Deadline: uint64(time.Now().Add(30 * time.Second).UnixMicro())})
+		caller.send(wire.AppendCall(nil, 0, &wire.Call{
+			ID: id, Target: caller.numbers, Returns: 1, Args: []byte("sleep 2s"), Tail: tail,
+		}))
+		result = caller.result(id)
+		time.Sleep(2 * time.Second) // virtual time, in which the worker ends its method
+	})
+	known.Fault(t, "clock-ends-call-early", func(t require.TestingT) { require.Equal(t, yr.OK, result.code, result.text) })
 }

@@ -27,6 +27,7 @@ import (
 //	who          returns the worker's id
 //	flaky        raises on the first attempt, returns "ok" later
 //	lose         forgets the task
+//	linger       returns; when it is told to exit later, it is held instead, and does not resume
 //	hold N       never answers until the test releases it (see node.release)
 //	block        says BLOCKED, then waits like hold
 //	items N      gives 0 to N-1 and returns how many those are; N! raises then, N? is held, N+ dies
@@ -45,6 +46,7 @@ type worker struct {
 	held     atomic.Bool
 	taken    atomic.Uint64 // what the caller of the last task with items has said
 	unbuilt  bool          // it lost its CONSTRUCT
+	lingers  bool          // its exit takes longer than the test
 	dead     atomic.Bool
 }
 
@@ -113,6 +115,10 @@ func (w *worker) run() {
 			w.send(wire.AppendEmpty(nil, wire.Unblocked, 0))
 			w.finish(string(values[0].Data))
 		case wire.Shutdown:
+			if w.lingers {
+				w.held.Store(true)
+				return
+			}
 			w.node.exit(w, w.id, "exit code 0")
 			return
 		}
@@ -215,6 +221,9 @@ func (w *worker) work() {
 		case "lose": // as if the daemon had died before it could send the task
 			w.queue, w.running, w.unbuilt = w.queue[1:], false, true
 			w.held.Store(true)
+		case "linger":
+			w.lingers = true
+			w.finish("")
 		case "hold":
 			w.held.Store(true)
 			return
