@@ -6,6 +6,7 @@ import contextvars
 import hashlib
 import queue
 import random
+import subprocess
 import sys
 import threading
 import uuid
@@ -233,6 +234,14 @@ class Clerk(actors.Actor):
             Path(marker).touch()
             raise ConnectionError
 
+    def add_in_a_process(self, ledger, marker):
+        """The first attempt fails after its child process has called the ledger."""
+        call = f"import yr; yr.init(); from {__name__} import Ledger; Ledger.named({ledger!r}).add('child')"
+        subprocess.run([sys.executable, "-c", call], check=True, cwd=Path(__file__).parent)
+        if not Path(marker).exists():
+            Path(marker).touch()
+            raise ConnectionError
+
     def outcomes(self):
         outcomes = shared("outcomes", queue.Queue)
         return [outcomes.get() for _ in range(outcomes.qsize())]
@@ -311,6 +320,15 @@ def test_equal_calls_of_threads_keep_their_results_in_a_retry(tmp_path):
         for _ in range(2):
             outcome_of(lambda: Clerk.named("a").number_orders.options(key="k")("a", str(tmp_path / "tried")))
         assert Ledger.named("a").read() == {"numbers": 2, "a1": 1, "b2": 1}
+
+
+@pytest.mark.known_fault("actor-child-process", raises=pytest.fail.Exception)
+def test_a_call_of_a_child_process_happens_once_in_a_retry(name, tmp_path):
+    add = Clerk.named(name).add_in_a_process.options(key="k")
+    assert "ConnectionError" in outcome_of(lambda: add(name, str(tmp_path / "tried")))
+    add(name, str(tmp_path / "tried"))
+    if (count := Ledger.named(name).read()["child"]) != 1:
+        pytest.fail(f"the call has run {count} times")
 
 
 def check_circles(name, ways):

@@ -47,6 +47,15 @@ def test_a_task_starts_at_the_commit(check: Check) -> None:
     assert "the transaction has committed, but the start of task read has failed" in check("starts")
 
 
+@pytest.mark.long
+@pytest.mark.known_fault("commit-loses-task", raises=pytest.fail.Exception)
+def test_a_task_starts_although_its_process_dies_right_after_the_commit(check: Check) -> None:
+    before = int(check("count_starts"))
+    check("dies_at_the_commit")
+    if int(check("count_starts")) == before:
+        pytest.fail("the transaction has committed, and its task has not started")
+
+
 @pytest.mark.edition("")
 def test_without_an_edition_a_task_starts_before_the_commit(check: Check) -> None:
     assert "rule start-on-commit" in check("old_defaults")

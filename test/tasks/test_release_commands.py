@@ -102,6 +102,20 @@ def test_a_one_off_command_has_the_release_its_input_and_its_status(shop):
         until(lambda pid=pid: has_ended(pid))
 
 
+@pytest.mark.known_fault("one-off-instance-lacks-variables", raises=pytest.fail.Exception)
+def test_an_instance_of_a_one_off_command_has_the_variables_of_the_release(shop):
+    program = """import os, yr
+@yr.instance
+class Worker:
+    def mode(self):
+        return os.environ.get("MODE")
+yr.init()
+print(yr.get(Worker.invoke().mode.invoke()))"""
+    shop.yr("deploy", ".")
+    if (mode := shop.yr("apps", "run", "python", "-c", program)) != "live\n":
+        pytest.fail(f"the instance has MODE={mode}")
+
+
 def test_a_terminal_has_its_size_hides_passwords_and_passes_ctrl_c(shop):
     shop.yr("deploy", ".")
     program = """import getpass, os, time

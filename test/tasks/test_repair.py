@@ -74,6 +74,27 @@ def test_undo_steps_run_after_a_failure_and_a_cancellation_and_a_retry_repeats_t
     assert (tmp_path / "c").read_text().split()[4:] == ["a", "b"]
 
 
+@pytest.mark.known_fault("second-cancel-skips-cleanup", raises=pytest.fail.Exception)
+def test_a_task_that_is_cancelled_twice_cleans_up(tmp_path):
+    @yr.task
+    def reserve(path):
+        write(path, "reserved")
+        try:
+            tasks.wait_for("go")
+        finally:
+            write(path, "released")
+
+    run = asleep(reserve.start(tmp_path / "book"))
+    reserve.pause()  # so that the task cannot wake between the two requests
+    run.cancel()
+    run.cancel()
+    reserve.resume()
+    with pytest.raises(tasks.Cancelled):
+        run.result(TIMEOUT)
+    if (steps := (tmp_path / "book").read_text().split()) != ["reserved", "released"]:
+        pytest.fail(f"the steps were {steps}")
+
+
 def test_a_restart_keeps_the_pending_events_and_a_key_drops_a_second_event(node):
     @yr.task
     def inbox(seen):

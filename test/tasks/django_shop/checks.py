@@ -1,4 +1,5 @@
 import contextlib
+import os
 import pickle
 import unittest
 from typing import Any
@@ -147,3 +148,14 @@ def lost_others() -> None:
     recovers(work.Counter.named("one").count_async)
     recovers(lambda: work.count_on_shared_loop.start().result())
     work.checks_an_instance.start().result()
+
+
+def dies_at_the_commit() -> None:
+    with transaction.atomic():
+        transaction.on_commit(lambda: os._exit(0))
+        read.start(Order.objects.create(cents=77).pk)
+    raise AssertionError("the process has outlived the commit")
+
+
+def count_starts() -> None:
+    print(started())

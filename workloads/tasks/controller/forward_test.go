@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/test/harness/known"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 	"yr/workloads/tasks/controllertest"
@@ -142,4 +143,34 @@ func TestAnEventOfACollectedVersionStartsTheLatest(t *testing.T) {
 	s.Until(func() bool { return len(s.elector.Controller(controller.Unsharded).Catalog.Versions("p")) == 2 })
 	s.consume(s.Next(), 1)
 	require.Equal(t, s.f.Queue, s.Next().Work[0].ID.Queue())
+}
+
+func TestAnEndlessTaskDropsTheEventKeysAndRepliesOfOldRounds(t *testing.T) {
+	s := openCount(t)
+	h := s.elector.Controller(controller.Unsharded)
+	id := s.start(1, controller.Start{})[0]
+	const rounds = 10
+	for round := range rounds {
+		running := s.Next()
+		_, err := h.Send(t.Context(), id, controller.Message{Name: "e", Key: strconv.Itoa(round), Value: []byte("1")})
+		require.NoError(t, err)
+		event := &tasks.Event{Name: "e", Number: round}
+		reply := &controller.Item{ReplyTo: event, Value: []byte("1")}
+		running.Done <- []controller.Update{
+			{ID: id, Described: &tasks.Step{Name: "wait", Event: event}, Item: reply},
+			{ID: id, Restart: &tasks.Restart{}},
+		}
+	}
+	last := s.Next()
+	require.Equal(t, rounds, last.Work[0].Round)
+	expiring := s.start(1, controller.Start{Delay: 99})[0] // its deletion shows that the retention has been applied
+	_, err := h.Cancel(t.Context(), expiring)
+	require.NoError(t, err)
+	s.ended(expiring)
+	s.Advance(90 * 24 * time.Hour)
+	_, err = h.SetRetention(t.Context(), "p", 3600)
+	require.NoError(t, err)
+	s.Until(func() bool { return len(s.keys("tasks/i/")) == 1 })
+	stored := s.keys("tasks/x/")
+	known.Fault(t, "endless-task-keeps-events", func(t require.TestingT) { require.Less(t, len(stored), rounds, stored) })
 }

@@ -10,7 +10,7 @@ import pytest
 import yr
 import yr.testing
 from yr import _records, actors, tasks
-from yr._tasks import classes, rematch, shapes, stored_fields, values
+from yr._tasks import classes, fingerprint, rematch, shapes, stored_fields, values
 from yr.actors import _encoding, _host
 
 SOURCE = """
@@ -127,6 +127,25 @@ def test_an_older_release_passes_on_fields_whose_classes_it_lacks(release, by_na
     assert _encoding.dump(old.Cart, cart, "cart")[0] == {"cents": 5, "tier": 2, "card": {"tier": 2}}
     passed_on = dumps(cart)
     assert newer() == values.loads(passed_on)
+
+
+@pytest.mark.known_fault("new-enum-fails-old-release", raises=AttributeError)
+@pytest.mark.parametrize("release", ["dataclass"], indirect=True)
+def test_an_older_release_reads_a_record_with_a_new_enum_of_tuples(release):
+    new = release("size: Size = Size.A4", "Size = enum.Enum('Size', {'A4': (210, 297)})")
+    new.Size.__reduce_ex__ = lambda member, _: (getattr, (new.Size, member.name))  # as in Python 3.11.2
+    stored = dumps(new.Cart(cents=5))
+    assert release().Cart(cents=5) == classes.check(stored)
+
+
+@pytest.mark.known_fault("enum-argument-fails-replay")
+@pytest.mark.parametrize("release", ["dataclass"], indirect=True)
+def test_an_enum_argument_of_a_step_matches_after_an_upgrade_of_python(release):
+    tier = release(more=NEW_CLASSES).Tier
+    tier.__reduce_ex__ = lambda member, _: (getattr, (tier, member.name))  # as in Python 3.11.2
+    recorded = fingerprint.of((tier.GOLD,), 0)
+    tier.__reduce_ex__ = lambda member, _: (tier, (member.value,))  # as in later versions
+    assert fingerprint.of((tier.GOLD,), 0).matches(recorded)
 
 
 @pytest.mark.parametrize("release", [name for name in HEADS if name not in WITHOUT_SLOTS], indirect=True)
