@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 		_, _ = yr.Open(context.Background(), yr.Options{})
 	}
 	yr.Register(Add, Echo, Fail, Fibonacci, Hold, Nest, Scale, Secret, Count, Sum, AddTo, ThirdTime, Plain, NewCounter)
-	yr.Register(Book, NewLedger)
+	yr.Register(Book, NewLedger, TypeOf)
 	yr.Main(func() {
 		_ = os.Setenv(edition.Variable, string(edition.Newest))
 		m.Run()
@@ -93,6 +93,7 @@ var errSoldOut = errors.New("sold out")
 func Add(_ context.Context, a, b int) (int, error)     { return a + b, nil }
 func Echo(_ context.Context, o Order) (Order, error)   { return o, nil }
 func Secret(_ context.Context, a Account) (int, error) { return a.balance, nil }
+func TypeOf(_ context.Context, v any) (string, error)  { return fmt.Sprintf("%T", v), nil }
 func Plain(text string) string                         { return strings.ToUpper(text) }
 
 func Fail(ctx context.Context, how string) (int, error) {
