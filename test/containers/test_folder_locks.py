@@ -8,6 +8,7 @@ import random
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Callable
 
@@ -132,6 +133,34 @@ def test_a_child_neither_shares_nor_ends_its_parents_lock(folders: Folders) -> N
     child = "os._exit(7 if lock(fd, F_GETLK, F_WRLCK) == 'held' else 0)"
     assert inside(f"os.WEXITSTATUS(os.wait()[1]) if os.fork() else {child}") == "7"
     assert outside("lock(fd, F_SETLK, F_RDLCK)") == "EAGAIN"
+
+
+@pytest.mark.parametrize("folder", ["plain", pytest.param("mounted", marks=pytest.mark.known_fault("folder-lock-pid"))])
+def test_a_query_names_the_process_that_holds_a_lock(folders: Folders, folder: str) -> None:
+    holder, other = folders.process(folder), folders.process(folder)
+    holder(f"lock({OPEN}, F_SETLK, F_WRLCK)")
+    query = f"struct.unpack('hhqqi4x', fcntl({OPEN}, F_GETLK, struct.pack('hhqqi4x', F_WRLCK, 0, 0, 0, 0)))[4]"
+    assert other(query) == holder("os.getpid()")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "folder", ["plain", pytest.param("mounted", marks=pytest.mark.known_fault("folder-lock-deadlock"))]
+)
+def test_one_of_two_processes_that_wait_for_each_other_is_refused(folders: Folders, folder: str) -> None:
+    processes = folders.process(folder), folders.process(folder)
+    for byte, process in enumerate(processes):
+        process(f"lock({OPEN}, F_SETLK, F_WRLCK, {byte}, 1)")
+
+    def wait_for_the_other(byte: int) -> str:
+        # The alarm ends a process that hangs. One that is refused releases its lock.
+        answer = processes[byte](f"__import__('signal').alarm(10) or lock(fd, F_SETLKW, F_WRLCK, {1 - byte}, 1)")
+        if answer == "EDEADLOCK":
+            processes[byte]("os.close(fd)")
+        return answer
+
+    with ThreadPoolExecutor(2) as pool:
+        assert sorted(pool.map(wait_for_the_other, range(2))) == ["EDEADLOCK", "free"]
 
 
 def test_a_killed_process_leaves_no_lock_or_descriptor(folders: Folders) -> None:
