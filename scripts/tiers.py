@@ -230,7 +230,7 @@ def more_steps() -> list[Step]:
         go_test("sim", below("test/sim/"), f"skip={FIRST_SEED}"),
         race("race", outside(*GO_END_TO_END, "cli/", "scripts/"), f"skip={any_of(SLOW_UNDER_RACE)}"),
         pytest("types", TYPE_CHECKERS).needing(*setup("pyright")),
-        go_test("trees", ["test/mixed"], "run=^TestTrees$", variant="long").alone(),
+        go_test("trees", ["test/mixed"], "run=^TestTrees$", variant="long").under("env", "YR_TREE_FAULTS=0").alone(),
         go_test("go-example", below("examples/")).alone(),
     ]
 

@@ -18,6 +18,7 @@ var harmlessFaults = []string{"pause", "starve", "drain"}
 
 const (
 	instanceEnded  = 1007
+	jobEnded       = 1017
 	workerLost     = 3001
 	connectionLost = 3002
 	timedOut       = 9010
@@ -25,9 +26,12 @@ const (
 
 // excuses reports whether a fault explains an error. The work of a tree may run on any node, so any fault of its time counts.
 func excuses(faults []event, p tree.Program, e tree.Entry) bool {
-	step, _ := p.At(e.Path)
+	step, inside := p.At(e.Path)
+	// The daemon is the driver of what these kinds start, so its crash ends that work.
+	lostDriver := e.Code == jobEnded && hasKind(inside, tree.Task, tree.Actor, tree.Service)
 	return slices.ContainsFunc(faults, func(fault event) bool {
-		return fault.overlaps(instant(e.Began), instant(e.Ended)) && fault.explainsInTree(step, e)
+		explains := fault.explainsInTree(step, e) || lostDriver && fault.effect >= crashes
+		return explains && fault.overlaps(instant(e.Began), instant(e.Ended))
 	})
 }
 
