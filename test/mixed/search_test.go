@@ -68,28 +68,27 @@ func inLanes(t *testing.T, next func() bool) {
 func TestTrees(t *testing.T) {
 	prepareTrees(t)
 	count, minutes := setting(t, "YR_TREES", 30), setting(t, "YR_TREE_MINUTES", 0)
-	seeds.Run(t, 1, func(t *testing.T, seed uint64) {
-		s := &search{t: t, first: seed * programsOfSeed, known: map[string][]uint64{}, unknown: map[uint64]failure{}}
-		began := time.Now()
-		inLanes(t, func() bool {
-			s.mu.Lock()
-			number := s.begun
-			more := number < uint64(count)
-			if minutes > 0 {
-				more = number < programsOfSeed && time.Since(began) < time.Duration(minutes)*time.Minute
-			}
-			if more {
-				s.begun++
-			}
+	seed, began := seeds.One(t), time.Now()
+	t.Logf("SEED=%d", seed)
+	s := &search{t: t, first: seed * programsOfSeed, known: map[string][]uint64{}, unknown: map[uint64]failure{}}
+	isOver := func() bool { return s.begun == uint64(count) }
+	if minutes > 0 {
+		isOver = func() bool { return s.begun == programsOfSeed || time.Since(began).Minutes() >= float64(minutes) }
+	}
+	inLanes(t, func() bool {
+		s.mu.Lock()
+		if isOver() {
 			s.mu.Unlock()
-			if more {
-				s.try(number)
-			}
-			return more
-		})
-		s.summarize(time.Since(began))
-		s.shrinkUnknown()
+			return false
+		}
+		number := s.begun
+		s.begun++
+		s.mu.Unlock()
+		s.try(number)
+		return true
 	})
+	s.summarize(time.Since(began))
+	s.shrinkUnknown()
 }
 
 // failureOf runs a program without faults, and then with those that it asks for.

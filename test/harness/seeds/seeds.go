@@ -55,6 +55,13 @@ func Run(t *testing.T, fixed int, test func(t *testing.T, seed uint64)) {
 	}
 }
 
+// One returns the seed that YR_SEED names, or else 1, for a test that keeps what has failed in another form.
+func One(t *testing.T) uint64 {
+	chosen, err := choose(os.Getenv("YR_SEED"), "", []uint64{1})
+	require.NoError(t, err)
+	return chosen[0]
+}
+
 func choose(first, count string, usual []uint64) ([]uint64, error) {
 	n, err := strconv.Atoi(cmp.Or(count, "1"))
 	switch {
