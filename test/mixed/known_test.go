@@ -81,6 +81,10 @@ var knownFaults = []knownFault{
 		w := f.step().Start
 		return f.Symptom == tree.Repeat && f.Cluster.Store != tree.Ample && (w.Kind == tree.Task || w.Retries > 0)
 	}},
+	{name: "full-memory-repeats-actor-call", needsShortage: true, matches: func(f failure) bool {
+		step, inside := f.At(f.Path)
+		return f.Symptom == tree.Repeat && f.Cluster.Store != tree.Ample && step.Start.Kind == tree.Actor && hasKind(inside, tree.Task)
+	}},
 	{name: "stream-refuses-before-spilling", needsShortage: true, matches: func(f failure) bool {
 		return f.isRefusal() && f.Operation == "stream"
 	}},

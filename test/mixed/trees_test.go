@@ -205,7 +205,7 @@ func (r *treeRun) checkHeaps() *tree.Violation {
 		_ = api.GC(r.t.Context())
 		heap, err := api.DebugCounters(r.t.Context())
 		api.Close()
-		if err == nil && heap["heap_bytes"] > uint64(r.checker.MaxHeap) {
+		if err == nil && float64(heap["heap_bytes"]) > float64(r.checker.MaxHeap) {
 			return symptom(tree.Growth, "the daemon of node %s has a heap of %d MB", n.Name, heap["heap_bytes"]/tree.MB)
 		}
 	}
@@ -223,7 +223,7 @@ func (r *treeRun) beginFault(e tree.Entry) {
 	}
 	r.faultBegun[step.Fault] = true
 	r.checker.Disrupted = r.checker.Disrupted || !slices.Contains(harmlessFaults, step.Fault.Name)
-	r.random = rand.New(rand.NewPCG(uint64(step.Fault.Seed), 0))
+	r.random = rand.New(rand.NewPCG(step.Fault.Seed, 0))
 	go func() {
 		defer over()
 		defer r.faultActive.Store(false)

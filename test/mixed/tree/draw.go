@@ -122,7 +122,7 @@ func (p palette) step(depth int) *rapid.Generator[Step] {
 		case "hold":
 			return Step{Hold: p.data(t)}
 		case "fault":
-			return Step{Fault: &Fault{Name: pick(t, p.faults), Seed: oneOf(t, 0, 1, 2, 3), Awaited: oneIn(t, 2)}}
+			return Step{Fault: &Fault{Name: pick(t, p.faults), Seed: oneOf[uint64](t, 0, 1, 2, 3), Awaited: oneIn(t, 2)}}
 		case "lock":
 			return Step{Lock: true}
 		}

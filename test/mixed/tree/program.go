@@ -145,7 +145,7 @@ const (
 // A Fault asks the test for one of the mixed test's faults. A run without faults skips the step.
 type Fault struct {
 	Name    string `json:"name"`
-	Seed    int    `json:"seed,omitempty"`    // chooses its nodes and its length
+	Seed    uint64 `json:"seed,omitempty"`    // chooses its nodes and its length
 	Awaited bool   `json:"awaited,omitempty"` // the next step begins when the cluster is whole again
 }
 
