@@ -48,7 +48,6 @@ def test_a_revocation_ends_a_local_program(shared_nodes):
             until(lambda use=use: "revoked" in program(use), 30)
 
 
-@pytest.mark.edition("")
 @pytest.mark.known_fault("session-outlives-rotation", raises=pytest.fail.Exception)
 def test_a_rotation_that_revokes_tokens_ends_a_remote_session_of_the_old_token(tmp_path):
     with Node(tmp_path).start() as node:
@@ -62,6 +61,7 @@ def test_a_rotation_that_revokes_tokens_ends_a_remote_session_of_the_old_token(t
                 pytest.fail("the session still writes")
 
 
+@pytest.mark.edition("")
 def test_a_worker_is_an_administrator_until_the_edition_is_raised(tmp_path):
     with Node(tmp_path).start() as node:
         team, whoami = Team("lab", node), ("job", "submit", "--", f"yr token whoami --log-dir-prefix {tmp_path}")
