@@ -127,6 +127,7 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	}
 	// lab.Enter has mounted a tmpfs there. On a disk that others keep busy, slow syncs would be faults of their own.
 	t.Setenv("TMPDIR", "/run")
+	t.Setenv("YR_EDITION", "") // make names the newest, for which the last release would refuse the test's own clients.
 	s := &soak{
 		t: t, choices: choose(seed), seed: seed, random: rand.New(rand.NewPCG(seed, 0)), released: os.Getenv("YR_TEST_RELEASED"),
 		imageDir: t.TempDir(), unsuccessful: map[string]int{}, killed: map[*harness.Node]int{},
