@@ -17,11 +17,12 @@ import (
 var harmlessFaults = []string{"pause", "starve", "drain"}
 
 const (
-	instanceEnded  = 1007
-	jobEnded       = 1017
-	workerLost     = 3001
-	connectionLost = 3002
-	timedOut       = 9010
+	instanceEnded   = 1007
+	jobEnded        = 1017
+	workerLost      = 3001
+	connectionLost  = 3002
+	commandTimedOut = 4005
+	timedOut        = 9010
 )
 
 // excuses reports whether a fault explains an error. The work of a tree may run on any node, so any fault of its time counts.
@@ -54,7 +55,8 @@ func (fault event) explainsInTree(step tree.Step, e tree.Entry) bool {
 		return !isStored || has(slices.Concat(retryable, allowedAtHome)...)
 	case fault.effect == silences:
 		isReplaced := work.Kind == tree.Actor || work.Kind == tree.Service
-		return isRequest && has(append(retryable, connectionLost)...) || isReplaced && has(instanceEnded, workerLost)
+		return isRequest && has(append(retryable, connectionLost)...) || isReplaced && has(instanceEnded, workerLost) ||
+			work.Kind == tree.Job && has(commandTimedOut)
 	}
 	// A worker that is lost during the restart may spend a retry of a call that it had not begun (docs/faults.md).
 	// An instance is then lost, unless it is detached.
