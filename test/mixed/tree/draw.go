@@ -47,6 +47,10 @@ var Programs = rapid.Custom(func(t *rapid.T) Program {
 		Store:        when(short == "store" || short == "all", room),
 		SpillsKeys:   oneIn(t, 4),
 	}
+	// A step that fills a node meets little work if it comes late, so some programs begin on a full node.
+	if filler := palette.filler(t); oneIn(t, 8) {
+		p.Steps = slices.Insert(p.Steps, 0, filler)
+	}
 	return limit(p)
 }).Filter(func(p Program) bool { return p.Has(func(s Step) bool { return s.Start != nil || s.Hold != nil }) })
 
@@ -140,6 +144,12 @@ func (p palette) neighbor() *rapid.Generator[Step] {
 		w.Steps = append(rapid.SliceOfN(hold, 0, 2).Draw(t, ""), rapid.SliceOfN(hold, 0, 2).Draw(t, "")...)
 		return Step{Start: &w}
 	})
+}
+
+// filler draws another program, which fills a node and then stays.
+func (p palette) filler(t *rapid.T) Step {
+	fill := Step{Hold: &Data{Form: pick(t, p.forms), Fills: true}}
+	return Step{Start: &Work{Kind: Driver, Stays: Sleeping, Node: oneOf(t, 0, 1, 2, 3), Steps: []Step{fill}}}
 }
 
 func (p palette) data(t *rapid.T) *Data {
