@@ -99,7 +99,9 @@ def read_pytest(output: str) -> Outcome:
 def read_gtest(output: str) -> Outcome:
     """Reads `ctest --verbose` of GoogleTest programs that run with --gtest_brief."""
     text = re.sub(r"(?m)^\d+: ?", "", output)  # ctest puts the number of the program before each line
-    outcome = Outcome(log=output, failure=text.splitlines()[-SHOWN:])
+    # The tests after a failed one may print much, so the report ends with the first failure, if there is one.
+    until_failure = "".join(re.split(r"(?m)^(\[  FAILED  \] .*)", text, maxsplit=1)[:2])
+    outcome = Outcome(log=output, failure=until_failure.splitlines()[-SHOWN:])
     outcome.passed = total(r"(?m)^\[  PASSED  \] (\d+) test", text)
     outcome.failed_tests = re.findall(r"(?m)^\[  FAILED  \] (.*) \(\d+ ms\)$", text)
     outcome.failed = len(outcome.failed_tests)

@@ -112,6 +112,7 @@ def test_googletest_cases_are_counted():
     outcome = outcomes.read_gtest(CTEST_OUTPUT)
     assert (outcome.passed, outcome.failed, outcome.skips) == (42, 1, {"there is no etcd on the PATH": 1})
     assert outcome.failed_tests == ["Calls.Add"]
+    assert outcome.failure[-2:] == ["calls_test.cpp:20: Failure", "[  FAILED  ] Calls.Add (3 ms)"]
 
 
 @pytest.mark.parametrize(
