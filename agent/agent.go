@@ -492,6 +492,10 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 		c.Close()
 		return
 	}
+	isWatched := hello.GetRole() != uint32(yr.RoleWorker) && !c.IsWithin()
+	if isWatched {
+		p.Remember = func(id yr.ID) { a.sessions.add(id, pid) }
+	}
 	s, err := a.router.Join(p, hello)
 	if err != nil {
 		a.refuse(c, err)
@@ -499,7 +503,7 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	}
 	defer who.whenEnded(func(cause error) { a.refuse(c, cause) })()
 	var forget func()
-	if role := yr.Role(hello.GetRole()); role != yr.RoleWorker && !c.IsWithin() { //nolint:gosec // Join checked it
+	if isWatched {
 		forget = a.watch(s, pid)
 	}
 	err = c.Serve(s)

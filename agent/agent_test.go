@@ -269,18 +269,21 @@ func TestCloseEndsEveryConnection(t *testing.T) {
 	require.Zero(t, sessions(a))
 }
 
+// A daemon that crashes right after its WELCOME must leave the file, or the next daemon does not wait for the driver.
 func TestLiveDriversAreKnownByFile(t *testing.T) {
 	dir := t.TempDir()
 	a, socket := open(t, func(o *agent.Options) { o.RunDir = dir })
-	nc, _ := join(t, socket)
 	files := func() int {
 		list, err := os.ReadDir(filepath.Join(dir, "sessions"))
 		require.NoError(t, err)
 		return len(list)
 	}
-	require.Eventually(t, func() bool { return files() == 1 }, patience, time.Millisecond)
-	require.NoError(t, nc.Close())
-	require.Eventually(t, func() bool { return files() == 0 && sessions(a) == 0 }, patience, time.Millisecond)
+	for range 100 {
+		nc, _ := join(t, socket)
+		require.Equal(t, 1, files())
+		require.NoError(t, nc.Close())
+		require.Eventually(t, func() bool { return files() == 0 && sessions(a) == 0 }, patience, time.Millisecond)
+	}
 }
 
 // A program that dies leaves its session behind when a child of its still holds

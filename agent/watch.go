@@ -16,9 +16,8 @@ import (
 )
 
 // watch ends a session when its process dies, even if a child that the process
-// forked keeps the connection open. It returns what undoes it.
+// forked keeps the connection open. The returned function undoes that, and removes the session's file.
 func (a *Agent) watch(s *route.Session, pid int) (forget func()) {
-	a.sessions.add(s.ID(), pid)
 	if pid == 0 { // on another machine: its line tells
 		return func() { a.sessions.remove(s.ID(), pid) }
 	}
@@ -50,7 +49,7 @@ func (f *sessionFiles) open(runDir string) error {
 }
 
 func (f *sessionFiles) add(id yr.ID, pid int) {
-	_ = os.WriteFile(f.path(id, pid), nil, 0o600) // best effort: it only shortens a recovery
+	_ = os.WriteFile(f.path(id, pid), nil, 0o600) // without it, a restarted daemon may not wait for the session
 }
 
 func (f *sessionFiles) path(id yr.ID, pid int) string {

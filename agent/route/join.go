@@ -36,6 +36,10 @@ type Peer struct {
 	ChecksIDs   bool                // it may use only that tenant's objects and instances
 	Confinement *launch.Confinement // nil unless it comes from a container
 	CallsActors bool                // it may send ACTOR_CALL
+
+	// Remember records the session for the next daemon. It runs under the lock, before the process can see its WELCOME.
+	// It may be nil.
+	Remember func(session yr.ID)
 }
 
 // Join makes a session of a HELLO and queues the WELCOME. The caller then serves
@@ -123,6 +127,9 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		if err := r.opt.Store.Relet(id, l.GetSegment(), l.GetGeneration()); err != nil {
 			r.opt.Log.Warn().Err(err).Stringer("session", id).Msg("a slab of a resuming session is lost")
 		}
+	}
+	if p.Remember != nil {
+		p.Remember(id)
 	}
 	s.welcome(p, resumed)
 	if s.worker != nil {
