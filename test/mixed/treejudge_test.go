@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -55,8 +56,9 @@ func (fault event) explainsInTree(step tree.Step, e tree.Entry) bool {
 		return !isStored || has(slices.Concat(retryable, allowedAtHome)...)
 	case fault.effect == silences:
 		isReplaced := work.Kind == tree.Actor || work.Kind == tree.Service
+		lockExpired := step.Lock && strings.Contains(e.Text, "it was not renewed in time")
 		return isRequest && has(append(retryable, connectionLost)...) || isReplaced && has(instanceEnded, workerLost) ||
-			work.Kind == tree.Job && has(commandTimedOut)
+			work.Kind == tree.Job && has(commandTimedOut) || lockExpired
 	}
 	// A worker that is lost during the restart may spend a retry of a call that it had not begun (docs/faults.md).
 	// An instance is then lost, unless it is detached.
@@ -96,6 +98,8 @@ func TestAFaultExplainsOnlyItsOwnErrorsOfATree(t *testing.T) {
 	failed := func(operation string, code int, at float64) tree.Entry {
 		return tree.Entry{Path: "/0", Operation: operation, Code: code, Began: at - 1, Ended: at}
 	}
+	lock, expired := tree.Step{Lock: true}, failed("lock", 0, 101)
+	expired.Text = "the lock 'lock' was lost: it was not renewed in time"
 	for name, row := range map[string]struct {
 		effect    effect
 		step      tree.Step
@@ -111,6 +115,8 @@ func TestAFaultExplainsOnlyItsOwnErrorsOfATree(t *testing.T) {
 		"an instance that exits after it":      {crashes, instance, failed("work", instanceEnded, 103), false},
 		"a call in an outage":                  {silences, call, failed("work", 421002, 101), false},
 		"a key in an outage":                   {silences, durable, failed("read", 421002, 101), true},
+		"a lock that expires in an outage":     {silences, lock, expired, true},
+		"a lock that expires in a crash":       {crashes, lock, expired, false},
 		"a call after a power failure":         {dies, call, failed("work", workerLost, 101), true},
 		"a missing durable key after the same": {dies, durable, failed("read", 4005, 101), false},
 	} {
