@@ -47,9 +47,13 @@ var Programs = rapid.Custom(func(t *rapid.T) Program {
 		Store:        when(short == "store" || short == "all", room),
 		SpillsKeys:   oneIn(t, 4),
 	}
-	// A step that fills a node meets little work if it comes late, so some programs begin on a full node.
-	if filler := palette.filler(t); oneIn(t, 8) {
+	// A step that fills a node meets little work if it comes late, so some programs fill one early.
+	// They may store data first, which must then remain readable.
+	if filler, fills, data := palette.filler(t), oneIn(t, 8), palette.data(t); fills {
 		p.Steps = slices.Insert(p.Steps, 0, filler)
+		if !data.Fills && oneIn(t, 2) {
+			p.Steps = slices.Insert(p.Steps, 0, Step{Hold: data})
+		}
 	}
 	return limit(p)
 }).Filter(func(p Program) bool { return p.Has(func(s Step) bool { return s.Start != nil || s.Hold != nil }) })

@@ -59,15 +59,17 @@ var singleNodeFaults = []string{"crash", "pause", "starve"}
 type limits struct {
 	Cluster
 	bytes int // for one step
+	input int // for one input
 }
 
 func limit(p Program) Program {
 	c := &p.Cluster
 	c.Home = min(c.Home, c.MoreNodes)
 	c.ThreeMasters = c.ThreeMasters && c.Nodes() == 3
-	l := limits{*c, maxBytes}
+	l := limits{*c, maxBytes, maxBytes}
 	if p.Fills() { // Its store must be small, and its keys must not fill the disk too.
 		l.bytes, c.Store, c.SpillsKeys = maxBytes/16, Barely, false
+		l.input = 60 * KB // A larger one would be refused, and its work would never start.
 	}
 	l.limitSteps(p.Steps, 1, true)
 	return p
@@ -140,7 +142,7 @@ func (l limits) limitWork(w *Work, times int, inFirstDriver bool) {
 	if kind.usesRequests || w.Via == Key {
 		budget /= 8
 	}
-	w.Input = when(w.Kind != Job && w.Kind != Driver, min(w.Input, kind.maxValue, budget/runs))
+	w.Input = when(w.Kind != Job && w.Kind != Driver, min(w.Input, l.input, kind.maxValue, budget/runs))
 	w.Output = when(w.Kind != Driver, min(w.Output, kind.maxValue, budget/runs))
 	w.Views = w.Views && (w.Kind == Call || w.Kind == Instance) && max(w.Input, w.Output) > 0
 	if w.PauseMS*runs > maxPauseMS {
