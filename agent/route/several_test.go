@@ -13,7 +13,6 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
-	"yr/test/harness/known"
 )
 
 func TestWorkThatDoesNotFitRunsOnAnotherNode(t *testing.T) {
@@ -340,7 +339,6 @@ func TestWorkGoesOnWhileTheHirersDaemonRestarts(t *testing.T) {
 }
 
 func TestACallForAWorkerThatItsHostWasStoppingSurvivesACrashOfThatDaemon(t *testing.T) {
-	var result outcome
 	synctest.Test(t, func(t *testing.T) {
 		_, nodes := newLab(t, cores(1), cores(2))
 		host, whole := nodes[1], &wirepb.Options{Cpu: 2000}
@@ -352,9 +350,8 @@ func TestACallForAWorkerThatItsHostWasStoppingSurvivesACrashOfThatDaemon(t *test
 		id := d.call(f, "echo ran")
 		synctest.Wait()
 		host.crash()
-		result = d.result(id)
+		require.Equal(t, "ran", d.result(id).text)
 	})
-	known.Fault(t, "crash-fails-unstarted-call", func(t require.TestingT) { require.Equal(t, "ran", result.text) })
 }
 
 func TestWorkGoesOnWhileTheHostsDaemonRestarts(t *testing.T) {

@@ -34,6 +34,33 @@ type relayedProcess struct {
 	claimed     bool // the peer knows that the worker is connected
 	constructed bool
 	wanted      bool // after this daemon's restart, the peer has asked for the worker and has no response yet
+	dismissed   bool // the peer has asked for its end
+	withdrawn   bool // it is to stop when the peer has done so
+}
+
+// withdrawalTimeout is how long a withdrawn worker keeps its resources while its owner's node does not respond.
+const withdrawalTimeout = time.Second
+
+// stop first withdraws an idle pool worker from the peer. If this daemon crashed while the worker exits, the peer could
+// not know that the calls which it has sent meanwhile never began.
+func (p *relayedProcess) stop(graceful bool) {
+	w, l := p.w, p.w.table.loop
+	mayGetCalls := p.peer != nil && p.claimed && !p.dismissed && !w.Job.Ended() && !l.ShuttingDown()
+	if p.withdrawn = graceful && w.idle() && mayGetCalls && p.connected(); !p.withdrawn {
+		p.localProcess.stop(graceful)
+		return
+	}
+	if !w.retiring {
+		p.revoke(p.relay.Last())
+	}
+	l.After(withdrawalTimeout, p.endWithdrawal)
+}
+
+func (p *relayedProcess) endWithdrawal() {
+	if p.withdrawn && p.w.ticks.inTable {
+		p.withdrawn = false
+		p.localProcess.stop(true)
+	}
 }
 
 func (w *Worker) relayFor(peer *peers.Peer, m *wirepb.Hire) *relayedProcess {
@@ -142,8 +169,14 @@ func (t *Table) HandleStop(peer *peers.Peer, m *wirepb.Dismiss) {
 	if t.requests.queue.Withdraw(func(r request) bool { return r.peer == peer && r.message.GetNumber() == m.GetNumber() }) > 0 {
 		t.refuse(peer, m.GetNumber(), yr.E("start worker", yr.ScheduleCancelled, "%s", m.GetReason()))
 	}
-	switch p := t.shared.Of(peer).relayed[m.GetNumber()]; {
-	case p == nil:
+	p := t.shared.Of(peer).relayed[m.GetNumber()]
+	if p == nil {
+		return
+	}
+	p.dismissed = true
+	switch {
+	case p.withdrawn:
+		p.endWithdrawal()
 	case p.w.ending != "" && p.w.killAt.IsZero() && !m.GetGraceful(): // the grace period that the peer has timed is over
 		p.stop(false)
 	default:
