@@ -1,8 +1,10 @@
 package calls
 
 import (
+	"yr/agent/jobs"
 	"yr/agent/objects"
 	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
@@ -188,4 +190,30 @@ func (r *Replay) All(yield func(yr.ID, []byte) bool) {
 			return
 		}
 	}
+}
+
+// SaveArguments has the code and the arguments of a constructor survive a crash of the daemon, as far as they have values.
+func (c *Call) SaveArguments() {
+	c.table.objects.Save(c.deps)
+	if !c.code.Object.IsZero() {
+		c.table.objects.Save(c.code.Object[:])
+	}
+}
+
+// RecoverConstructor rebuilds a constructor that has run, for the restarts of its instance. m is what the worker has kept.
+// It returns nil if that is malformed.
+func (t *Table) RecoverConstructor(id yr.ID, j *jobs.Job, target Constructor, m *wirepb.Create) *Call {
+	t.objects.ExpectAll(m.GetCodeObject())
+	code, err := j.RetainCode(m)
+	if err != nil {
+		return nil
+	}
+	defer code.Release()
+	c, err := t.NewConstructor(nil, id, j, target, code, m)
+	if err != nil {
+		return nil
+	}
+	t.objects.ExpectAll(c.deps)
+	c.held = t.objects.HoldAll(c.deps)
+	return c
 }

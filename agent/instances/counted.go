@@ -3,7 +3,6 @@ package instances
 import (
 	"yr/agent/objects"
 	"yr/pkg/wire"
-	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/store"
 )
@@ -83,15 +82,4 @@ func (in *Instance) endIfUnreachable() {
 	default:
 		in.terminate(yr.InstanceExited, "the process that created it has ended, and no handle of it is left")
 	}
-}
-
-// needsOnlyHandles is like selfContained, but allows counted handles of this node's instances in the arguments.
-// A restarted daemon makes their objects again.
-func (t *Table) needsOnlyHandles(m *wirepb.Create) bool {
-	for _, dep := range m.GetDeps() {
-		if len(dep) != yr.IDLen || !t.opt.Objects.Watched(yr.ID(dep)) {
-			return false
-		}
-	}
-	return m.GetNvals() == 0 && len(m.GetCodeObject()) == 0
 }

@@ -165,7 +165,8 @@ type constructor struct{ mailbox }
 func (c constructor) Submit(*calls.Call) bool      { return false }
 func (c constructor) ArgumentsFailed(v wire.Value) { c.in.failWith(yr.StateFatal, v) }
 
-func (c constructor) Ready(*calls.Call) {
+func (c constructor) Ready(call *calls.Call) {
+	call.SaveArguments()
 	switch in := c.in; {
 	case in.stopping():
 	case in.worker == nil:

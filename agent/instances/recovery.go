@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"yr/agent/jobs"
 	"yr/agent/workers"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -30,8 +29,8 @@ func (t *Table) Recover(w *workers.Worker, m *wirepb.Create, stage workers.Stage
 	if !in.options.GetEndWithHandles() { // The previous daemon may have known of an uncounted handle.
 		in.AddUncountedHandle()
 	}
-	if in.constructor == nil && in.restartable() && (len(m.GetCode()) > 0 || m.GetSymbol() != nil) {
-		in.constructor, _ = t.opt.Calls.NewConstructor(nil, in.id, in.job, constructor{mailbox{in}}, jobs.ReadCode(m), m) // it has no dependencies
+	if in.constructor == nil && in.restartable() && (len(m.GetCode())+len(m.GetCodeObject()) > 0 || m.GetSymbol() != nil) {
+		in.constructor = t.opt.Calls.RecoverConstructor(in.id, in.job, constructor{mailbox{in}}, m)
 	}
 	if in.options.GetName() != "" {
 		t.named[in.nameKey()] = in

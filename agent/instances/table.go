@@ -133,7 +133,7 @@ func (t *Table) Create(s *calls.Caller, id yr.ID, code *jobs.Code, m *wirepb.Cre
 	return in, nil
 }
 
-// maxKeptByWorker bounds the code and the arguments that a worker keeps of its instance.
+// maxKeptByWorker bounds the code and the arguments that a worker keeps of its instance. SDKs pass larger ones as objects.
 const maxKeptByWorker = 1 << 20
 
 func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, m *wirepb.Create) (in *Instance, err error) {
@@ -142,8 +142,12 @@ func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, 
 	kept := &wirepb.Create{
 		InstanceId: id[:], CodeId: m.GetCodeId(), Name: in.class, Language: m.GetLanguage(), Options: in.options, Descriptor_: in.descriptor,
 	}
-	if in.restartable() && t.needsOnlyHandles(m) && len(code.Blob)+len(m.GetArgs()) <= maxKeptByWorker {
+	if in.restartable() && len(code.Blob)+len(m.GetArgs()) <= maxKeptByWorker {
 		kept.Code, kept.Symbol, kept.Args = code.Blob, code.Symbol, m.GetArgs()
+		kept.Deps, kept.Nvals, kept.ArgsBlob = m.GetDeps(), m.GetNvals(), m.GetArgsBlob()
+		if !code.Object.IsZero() {
+			kept.CodeObject = code.Object[:]
+		}
 	}
 	in.encoded, err = proto.Marshal(kept)
 	if err != nil {
@@ -153,6 +157,7 @@ func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, 
 	if err != nil {
 		return nil, err
 	}
+	in.constructor.SaveArguments() // its creator may release them, and repeats the CREATE after a crash
 	if in.restartable() && in.options.GetEndWithHandles() {
 		in.blueprint = &blueprint{message: m, code: code}
 	}

@@ -35,6 +35,15 @@ func (t *Table) keepDuringRecovery(id yr.ID) *Object {
 	return o
 }
 
+// ExpectAll names objects whose values this recovery is yet to find.
+func (t *Table) ExpectAll(ids wire.IDs) {
+	if t.recovered != nil {
+		for _, id := range ids.List() {
+			t.keepDuringRecovery(id)
+		}
+	}
+}
+
 // CloneReported copies results that wait for their call to be resent, and keeps the objects in them until recovery ends.
 func (t *Table) CloneReported(values ...wire.Value) []wire.Value {
 	for i := range values {

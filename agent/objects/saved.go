@@ -60,6 +60,15 @@ func (t *Table) saveValue(o *Object) {
 	t.save(valueRecord, wire.AppendValue(o.ID[:], &v, false))
 }
 
+// Save has the values of some objects survive a crash of the daemon, although no process may report them.
+func (t *Table) Save(ids wire.IDs) {
+	for i := range ids.Len() {
+		if o := t.Get(ids.At(i)); o != nil {
+			t.saveValue(o)
+		}
+	}
+}
+
 // savePlace records where this node has the primary copy of an object in memory.
 func (t *Table) savePlace(o *Object) {
 	if o.Value.Kind == store.Shared && sourceNode(o) == "" && !t.values.IsValue(o) {

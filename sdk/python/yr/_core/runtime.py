@@ -536,6 +536,8 @@ class Runtime(Requests):
             message.update(options=self.with_uploads(code, options), number=self._instances.take_number(self._numbers))
             frame = wire.frame(wire.CREATE, control.encode(control.CREATE, message))
             number = self._instances.made(message["number"], id, frame, bool(options.get("name")))
+            if message.get("deps"):
+                self.session.pin_until_read(message["deps"])
             self.session.flush()
             held = None
             return number
