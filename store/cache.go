@@ -54,13 +54,19 @@ func (s *Store) ReserveForRead(payer Payer, size uint64) (*Reservation, error) {
 			return nil, 0, err
 		}
 		s.excess = max(s.excess, excess)
-		g.loose, g.foreign = span, true // no writer may lease it afterwards
+		g.foreign = true // no writer may lease it afterwards
 		s.let(g, s.own)
-		if size < ownFrom && !s.opt.Private {
-			s.slabs = append(s.slabs, g)
-		}
+		s.shareWithSmallBlobs(g, size)
 		return g, 0, nil
 	})
+}
+
+// shareWithSmallBlobs makes a new segment of the daemon a slab, if its first blob is small.
+func (s *Store) shareWithSmallBlobs(g *segment, first uint64) {
+	g.loose = g.size
+	if first < ownFrom && !s.opt.Private {
+		s.slabs = append(s.slabs, g)
+	}
 }
 
 // Reader reads a blob, which the caller keeps live meanwhile.

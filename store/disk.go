@@ -96,6 +96,7 @@ type Disk struct {
 	waste   []*spillFile        // empty files
 	closed  bool
 
+	segments uint64     // bytes of the files that are segments of the store; they count in Used
 	serial   uint32     // of the last blob
 	reusable uint64     // bytes of the freed slots that count in Used
 	sweepDue bool       // the sweeper knows that there are such slots

@@ -13,7 +13,7 @@ func (d *Disk) Check() error {
 	defer d.sweeping.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var sum DiskStats
+	sum := DiskStats{Used: d.segments}
 	onDisk := make(map[string]bool)
 	reusable := uint64(0)
 	for number, file := range d.files {

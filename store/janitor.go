@@ -6,6 +6,8 @@ package store
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"yr/pkg/yr"
@@ -89,6 +91,7 @@ func (s *Store) doom(g *segment) {
 		g.writer = nil
 	}
 	s.drop(g.name())
+	s.countOnDisk(g, -1)
 	s.doomed = append(s.doomed, g)
 	s.dying += g.charge
 	signal(s.kick)
@@ -175,6 +178,7 @@ func (s *Store) punched(g *segment, charge uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g.punching = false
+	charge = min(charge, g.charge) // a file has none
 	s.charged -= g.charge - charge
 	g.charge = charge
 	s.settle(g)
@@ -206,11 +210,10 @@ func (s *Store) bound(free uint64) {
 		return
 	}
 	present := uint64(0)
-	for _, g := range s.segments {
-		present += resident(g.file)
-	}
-	for _, g := range s.doomed {
-		present += resident(g.file)
+	for _, g := range slices.AppendSeq(slices.Clone(s.doomed), maps.Values(s.segments)) {
+		if !g.inFile {
+			present += resident(g.file)
+		}
 	}
 	s.ceiling = min(s.opt.Capacity, present+free)
 }

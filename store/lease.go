@@ -117,11 +117,15 @@ func (s *Store) create(tenant yr.Tenant, size uint64, purpose string) (*segment,
 		return nil, yr.Wrap("lease", yr.Internal, err)
 	}
 	g.file = f
-	s.last = number
-	s.segments[number] = g
-	s.charged += size
-	s.keep(g)
+	s.add(g)
 	return g, nil
+}
+
+func (s *Store) add(g *segment) {
+	s.last = g.number
+	s.segments[g.number] = g
+	s.charged += g.charge
+	s.keep(g)
 }
 
 // reuse takes a free segment for its next lessee, under a new generation.
@@ -270,7 +274,7 @@ func (s *Store) Adopt(name string, f *os.File) error {
 
 func (s *Store) adopt(name string, f *os.File) error {
 	g, err := parseName(name)
-	if err == nil {
+	if err == nil && !g.inFile {
 		err = verifySealed(f, g.size)
 	}
 	if err != nil {
@@ -284,12 +288,16 @@ func (s *Store) adopt(name string, f *os.File) error {
 	if s.recovered || s.closed {
 		return yr.E("adopt "+name, yr.ParamInvalid, "recovery is over")
 	}
-	g.charge, g.file, g.adopted, g.inherited = g.size, f, true, true
+	g.file, g.adopted, g.inherited = f, true, true
+	if !g.inFile {
+		g.charge = g.size
+	}
 	s.segments[g.number] = g
 	s.last = max(s.last, g.number)
-	s.charged += g.size
+	s.charged += g.charge
 	s.inherited += g.size
 	s.bill(g)
+	s.countOnDisk(g, 1)
 	return nil
 }
 

@@ -22,6 +22,13 @@ func (s *Store) MakePrivate() {
 	}
 }
 
+// Wastes reports whether a blob that the daemon writes would leave most of its segment empty.
+func (s *Store) Wastes(size uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.opt.Private && size < 32*kib
+}
+
 // nextName returns the number and the generation of a new segment.
 func (s *Store) nextName() (number, generation uint32) {
 	number, generation = s.last+1, s.epoch

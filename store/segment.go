@@ -22,6 +22,7 @@ type segment struct {
 	charge     uint64 // bytes counted against the capacity: size less what was punched
 	file       *os.File
 	purpose    string // of the daemon's pages, see pages.go; "" for blobs
+	inFile     bool   // it is a file on the disk, and has no charge; see file.go
 
 	tenant yr.Tenant // of its blobs
 	billed uint64    // bytes that Store.meter counts for it
@@ -66,6 +67,8 @@ func (g *segment) name() string {
 	name := fmt.Sprintf("seg-%d-%d-%d", g.number, g.generation, g.size)
 	if g.purpose != "" {
 		name += "-" + g.purpose
+	} else if g.inFile {
+		name += "-" + inFileSuffix
 	}
 	if g.tenant.IsValid() {
 		name += "+" + string(g.tenant)
@@ -80,7 +83,9 @@ func parseName(name string) (*segment, error) {
 	if _, err := fmt.Sscanf(name, "seg-%d-%d-%d", &g.number, &g.generation, &g.size); err != nil {
 		return nil, fmt.Errorf("segment name %q: %w", name, err)
 	}
-	if parts := strings.SplitN(rest, "-", 5); len(parts) == 5 {
+	if parts := strings.SplitN(rest, "-", 5); len(parts) == 5 && parts[4] == inFileSuffix {
+		g.inFile = true
+	} else if len(parts) == 5 {
 		g.purpose = parts[4]
 	}
 	if g.name() != name || g.size == 0 || g.size > 1<<47 || g.generation == 0 {

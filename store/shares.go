@@ -21,9 +21,10 @@ type Need uint8
 
 // The needs.
 const (
-	ToWrite Need = iota // new data, which must fit into the share
-	ToRead              // a copy, which may exceed the share by a quarter, so that a tenant at its share can still read
-	ToKeep              // data that the cluster has already accepted, which is never refused for a share
+	ToWrite  Need = iota // new data, which must fit into the share
+	ToRead               // a copy, which may exceed the share by a quarter, so that a tenant at its share can still read
+	ToKeep               // data that the cluster has already accepted, which is never refused for a share
+	ToFinish             // the result of a call, which has run already and must not run again
 )
 
 // slabsPerShare keeps one session from leasing its tenant's whole share ahead of need.
@@ -43,7 +44,7 @@ func (s *Store) Room(p Payer) int64 {
 		limit += limit / 4
 	case ToKeep:
 		limit = share.Unlimited
-	case ToWrite:
+	case ToWrite, ToFinish:
 	}
 	return limit - used
 }
@@ -83,13 +84,18 @@ func (s *Store) giveUpSlabsOf(tenant yr.Tenant) {
 func (s *Store) FragmentedFor(tenant yr.Tenant) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var billed, live uint64
+	billed, live := s.segmentsOf(tenant)
+	return !s.opt.Private && less(billed, live) > billed/4
+}
+
+// segmentsOf returns what a tenant pays for its segments, and the bytes of their blobs.
+func (s *Store) segmentsOf(tenant yr.Tenant) (billed, live uint64) {
 	for _, g := range s.segments {
 		if g.tenant == tenant {
 			billed, live = billed+g.billed, live+g.live
 		}
 	}
-	return !s.opt.Private && less(billed, live) > billed/4
+	return billed, live
 }
 
 // owed is what a segment costs its tenant. Tables hold the keys of all tenants, so their owner counts them.

@@ -77,6 +77,10 @@ type Store struct {
 	meter   *share.Meter
 	poisons bool // see PoisonVariable
 
+	// disk takes the segments that are files, and diskShares counts those. Both are set once, by UseDisk.
+	disk       *Disk
+	diskShares *share.Meter
+
 	// mu protects everything down to the channels. It is held for microseconds,
 	// never while pages are punched (with one exception, see makeRoom).
 	mu        sync.Mutex

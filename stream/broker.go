@@ -29,7 +29,8 @@ func (k Key) String() string { return k.Name }
 // Host is what a broker needs of its node.
 type Host interface {
 	Now() time.Time
-	// Page makes room in shared memory. The error has code StoreFull if there is none now.
+	// Page makes room in shared memory. The error has code StoreFull if there is none now, and is an AwaitedError
+	// if there may soon be some.
 	Page(payer store.Payer, size uint64) (Page, error)
 	// Free gives back a page, or the place of an element that a producer wrote.
 	Free(yr.Place)
@@ -40,6 +41,12 @@ type Host interface {
 	// Journal is where durable streams are kept; nil: nowhere.
 	Journal() Journal
 }
+
+// AwaitedError is the error of a page that waits in the node's queue for memory.
+type AwaitedError struct{ Shortage error }
+
+func (e *AwaitedError) Error() string { return e.Shortage.Error() }
+func (e *AwaitedError) Unwrap() error { return e.Shortage }
 
 // Journal writes the elements of durable streams to disk, and calls Broker.Synced when
 // they are there. Its methods never wait.

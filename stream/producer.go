@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -30,6 +31,8 @@ const (
 //
 //	told ..... taken ..... received ..... limit
 type Producer struct {
+	MemoryTimeout time.Duration // see Wait
+
 	s      *Stream
 	peer   Peer
 	number uint32
@@ -49,6 +52,8 @@ type wait struct {
 	corr     uint64
 	position uint64
 	timer    *timer
+
+	onlyForMemory bool // the send has no timeout, so it waits for the node's memory but not for consumers
 }
 
 // check says what is wrong with what a producer asks for.
@@ -245,7 +250,8 @@ func (p *Producer) drop(count uint32) {
 }
 
 // Wait answers when the producer may go up to a position, or when what it sent up to
-// there is part of the stream; or says after a while that this did not happen.
+// there is part of the stream; or says after a while that this did not happen. A request
+// for room without a timeout still waits for the node's memory, up to MemoryTimeout.
 func (p *Producer) Wait(corr uint64, q wire.Wait) {
 	s := p.s
 	if s == nil || s.gone {
@@ -261,23 +267,41 @@ func (p *Producer) Wait(corr uint64, q wire.Wait) {
 		p.flushes = append(p.flushes, w)
 		w.timer = s.b.after(time.Duration(q.Timeout)*time.Millisecond, func() {
 			p.flushes = slices.DeleteFunc(p.flushes, func(o *wait) bool { return o == w })
-			p.peer.Done(corr, p.taken, yr.E("flush stream "+s.key.Name, yr.DeadlineExceeded, "not everything was taken within %d ms", q.Timeout))
+			p.peer.Done(corr, p.taken, s.notFlushed(q.Timeout))
 		})
 		return
 	}
 	if len(s.waiting) == 0 && s.admit(w) {
 		return
 	}
-	if q.Timeout == 0 {
+	timeout := time.Duration(q.Timeout) * time.Millisecond
+	if timeout == 0 && s.awaitsMemory() {
+		timeout, w.onlyForMemory = p.MemoryTimeout, true
+	}
+	if timeout == 0 {
 		p.peer.Done(corr, 0, s.full())
 		return
 	}
 	s.waiting = append(s.waiting, w)
-	w.timer = s.b.after(time.Duration(q.Timeout)*time.Millisecond, func() {
+	w.timer = s.b.after(timeout, func() {
 		s.waiting = slices.DeleteFunc(s.waiting, func(o *wait) bool { return o == w })
 		p.peer.Done(corr, 0, s.full())
 		s.serve()
 	})
+}
+
+// awaitsMemory reports whether only the node's queue for memory holds the producers up.
+func (s *Stream) awaitsMemory() bool {
+	_, isAwaited := errors.AsType[*AwaitedError](s.noPage)
+	return isAwaited && len(s.backlog) > 0 && s.stuck == nil && s.used < s.most()
+}
+
+func (s *Stream) notFlushed(timeoutMS uint32) error {
+	cause := ""
+	if len(s.backlog) > 0 {
+		cause = ", because " + yr.Reason(s.full())
+	}
+	return yr.E("flush stream "+s.key.Name, yr.DeadlineExceeded, "not everything was taken within %d ms%s", timeoutMS, cause)
 }
 
 // admit answers a producer if there is room for what it wants to send.
@@ -300,7 +324,11 @@ func (s *Stream) serve() {
 	}
 	for len(s.waiting) > 0 {
 		w := s.waiting[0]
-		if !s.admit(w) {
+		switch {
+		case s.admit(w):
+		case w.onlyForMemory && !s.awaitsMemory():
+			w.p.peer.Done(w.corr, 0, s.full())
+		default:
 			return
 		}
 		s.b.stop(w.timer)

@@ -148,8 +148,8 @@ func (s *Stream) settle() {
 	}
 	if stored > 0 {
 		s.wake()
-		s.serve() // The backlog has kept producers waiting.
 	}
+	s.serve() // The backlog has kept producers waiting.
 }
 
 // store gives a block its ids and its place; false if there is no memory.

@@ -50,6 +50,9 @@ func (c *Call) Complete(values []wire.Value, maker *objects.Client) {
 	for k := range int(c.returns) {
 		id, v := c.ID.Return(k), &values[min(k, len(values)-1)]
 		if o := t.objects.Get(id); o != nil && o.State == store.Pending {
+			if c.Job != nil {
+				t.objects.LimitHeap(id, v, c.Job.Tenant)
+			}
 			t.objects.SetResult(maker, o, v)
 		} else if k < len(values) {
 			t.discardResult(id, o, v, maker)

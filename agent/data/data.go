@@ -67,6 +67,7 @@ type System[W any] struct {
 	detached     bool
 	keyState     keyState[W]
 	streams      *streams.Node
+	pages        map[pageKey]*pageRequest
 	journal      *journal.Journal // nil without durable streams
 	peers        map[yr.Node]*peer[W]
 	everLinked   map[yr.Node]bool // nodes that this daemon has been linked with
@@ -84,6 +85,7 @@ type System[W any] struct {
 // New returns a System that does nothing until Open.
 func New[W any](opt Options[W]) *System[W] {
 	d := &System[W]{opt: opt, peers: map[yr.Node]*peer[W]{}, everLinked: map[yr.Node]bool{}, wake: make(chan struct{}, 1)}
+	d.pages = map[pageKey]*pageRequest{}
 	d.ctx, d.cancel = context.WithCancel(context.Background()) //nolint:gosec // Close cancels
 	d.streams = streams.New(streams.Options{
 		Host: streamHost[W]{d}, Registry: opt.Registry, Records: opt.Records, Node: opt.Node, Tag: opt.Tag, Log: opt.Log,

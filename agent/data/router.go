@@ -35,8 +35,6 @@ type Router interface {
 	FreeMemory(size uint64)
 	// FreeShare is FreeMemory within the share of one tenant.
 	FreeShare(payer store.Payer, size uint64)
-	// FreeAfter is FreeShare or FreeMemory, whichever helps against the store's error.
-	FreeAfter(err error, payer store.Payer, size uint64)
 	// FreeExcess frees memory of a tenant that is over its share, and returns how much of want is leaving.
 	FreeExcess(want uint64) uint64
 	// Spills reports whether objects spill to disk when memory is full.

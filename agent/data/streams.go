@@ -6,7 +6,6 @@ import (
 
 	"yr/agent/streams"
 	"yr/pkg/yr"
-	"yr/store"
 	"yr/stream"
 	"yr/stream/journal"
 )
@@ -96,17 +95,6 @@ func (h streamHost[W]) Publish(session yr.ID, p yr.Place) error {
 	return h.d.opt.Store.Publish(session, p)
 }
 func (h streamHost[W]) Read(p yr.Place) ([]byte, error) { return h.d.opt.Store.Read(p) }
-
-func (h streamHost[W]) Page(payer store.Payer, size uint64) (stream.Page, error) {
-	reservation, err := h.d.opt.Store.Reserve(payer, size)
-	if err != nil {
-		h.d.lockRouter()
-		h.d.opt.Router.FreeAfter(err, payer, size)
-		return stream.Page{}, err
-	}
-	p := stream.Page{Place: reservation.Place, Bytes: reservation.Bytes()}
-	return p, reservation.Publish()
-}
 
 // Background uses the registry's queue, because stream names depend on the order of requests.
 func (h streamHost[W]) Background(tenant yr.Tenant, f func(ctx context.Context) func()) {

@@ -118,6 +118,11 @@ func (o *Output) MarkDirty() {
 
 func (o *Output) finish() {
 	o.dirty = false
+	o.QueueFreed()
+}
+
+// QueueFreed queues the places of SendFreed now, for a frame that must follow them.
+func (o *Output) QueueFreed() {
 	if len(o.freed) > 0 {
 		o.append(func(dst []byte) []byte { return wire.AppendFreed(dst, o.freed) })
 		o.freed = o.freed[:0]

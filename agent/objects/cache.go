@@ -32,7 +32,7 @@ func (h valuesHost) Spills() bool              { return h.t.Spills() }
 func (h valuesHost) Offload(bytes uint64) bool { return h.t.offload(bytes) }
 
 func (h valuesHost) Exhausted() bool {
-	return h.t.spill.Leaving() == 0 && (h.t.spill.ValuesWait() || h.t.ShortOfMemory())
+	return h.t.spill.Leaving() == 0 && h.t.ShortOfMemory()
 }
 
 func (h valuesHost) Write(tenant yr.Tenant, value []byte) (yr.Place, error) {
@@ -69,7 +69,7 @@ func (t *Table) Persistable(id yr.ID) (lastUse uint64, onDisk, ok bool) {
 
 // Persist writes a value from memory to disk.
 func (t *Table) Persist(ctx context.Context, id yr.ID) error {
-	_, err := spillDisk{t.opt.Disk, t}.write(ctx, id, t.Get(id).Value.Place, nil, true)
+	_, err := spillDisk{Disk: t.opt.Disk, t: t}.write(ctx, id, t.Get(id).Value.Place, nil, true)
 	return err
 }
 

@@ -2,14 +2,11 @@ package objects
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"yr/agent/loop"
 	"yr/agent/peers"
-	"yr/pkg/share"
 	"yr/pkg/wire"
-	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/store"
 )
@@ -41,6 +38,10 @@ type Client struct {
 	// answersEvict says that the process has sent EVICTED. Without Evicts, it still needs its results in this node's memory.
 	answersEvict bool
 
+	ended           bool
+	lease           *leaseRequest // that waits for memory, or nil
+	freedSinceLease bool          // it was sent FREED after the last response to a LEASE
+
 	// freedWhileResuming are places that the client must not reuse yet, because it may repeat a write from them.
 	freedWhileResuming []yr.Place
 	// arguments has the held arguments of the calls that a worker has run since before the daemon's restart.
@@ -71,12 +72,14 @@ func (c *Client) End() {
 		return
 	}
 	delete(t.clients, c.ID.Prefix())
+	c.ended = true // its waiting LEASE ends with its next attempt
 	for call := range c.arguments {
 		c.ReleaseArguments(call)
 	}
 	t.spill.SessionEnded(c.ID)
 	c.holder.End()
 	t.opt.Store.EndHolder(c.ID)
+	t.MemoryFreed()
 }
 
 // Resumed is called when the client has announced and repeated everything from before the daemon's restart.
@@ -186,30 +189,6 @@ func (c *Client) FetchFailed(o *Object, cause error) {
 
 func (c *Client) sendObject(id yr.ID, v wire.Value) {
 	c.Queue(func(dst []byte) []byte { return wire.AppendObject(dst, wire.ObjectType, 0, id, &v) })
-}
-
-// HandleLease leases a slab. If the store is full, it refuses at once and frees memory for the SDK's next attempt.
-func (c *Client) HandleLease(corr uint64, m *wirepb.LeaseRequest) {
-	t := c.table
-	lease, err := t.opt.Store.Lease(c.Tenant, c.ID, m.GetSize(), m.GetWish())
-	if share.IsRefusal(err) {
-		t.FreeShare(store.Payer{Tenant: c.Tenant}, m.GetSize())
-		lease.Size = t.Capacity()
-		if onDisk := t.names.Spilled.Admit(c.Tenant, int64(m.GetSize())); onDisk != nil { //nolint:gosec // Lease has checked it
-			err = fmt.Errorf("%w. Nothing can be moved to disk: %w", err, onDisk)
-		}
-	} else if err != nil {
-		t.ReclaimSlabs()
-		t.FreeMemory(m.GetSize())
-		err = t.spill.Explain(err)
-		lease.Size = t.opt.Store.Capacity() // a larger request need not be repeated
-		if (t.opt.Disk == nil || t.opt.KeysInMemory) && m.GetSize() <= lease.Size && yr.CodeOf(err) == yr.StoreFull {
-			err = fmt.Errorf("%w; with values.ds_worker.spill=true, values of keys that nobody reads go to disk, as well as objects", err)
-		}
-	}
-	c.Send(wire.Leased, corr, &wirepb.Lease{
-		Status: wire.StatusOf(err), Segment: lease.Segment, Generation: lease.Generation, Size: lease.Size, Spilling: err != nil && t.spill.Busy(),
-	})
 }
 
 // HandleEvicted takes the objects of an EVICT request that the process has unmapped.

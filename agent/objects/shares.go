@@ -91,13 +91,6 @@ func (t *Table) spillOf(tenant yr.Tenant, want uint64) (short uint64) {
 	return t.spill.MakeRoomFor(tenant, want)
 }
 
-func (h spillHost) FreeForRead(tenant yr.Tenant, size uint64) (lacks bool) {
-	payer := store.Payer{Tenant: tenant, Need: store.ToRead}
-	lacks = h.t.opt.Store.Lacks(payer, size) > 0
-	h.t.FreeShare(payer, size)
-	return lacks
-}
-
 func (h spillHost) FreeExcess(want uint64) uint64 { return h.t.FreeExcess(want) }
 
 // FreeExcess implements spill.Shares. The tenant's memory counts as leaving until its use stops falling.

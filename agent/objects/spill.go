@@ -19,6 +19,9 @@ const reclaimInterval = 20 * time.Millisecond
 // maxReadUnderLock bounds the bytes that one critical section copies from the page cache.
 const maxReadUnderLock = 1 << 20
 
+// maxDiskReads is how many objects are read from disk at a time. An SSD needs several requests to reach its throughput.
+const maxDiskReads = 16
+
 // FreeMemory starts to evict or spill objects, so that size more bytes will fit.
 func (t *Table) FreeMemory(size uint64) {
 	if short := t.spill.MakeRoom(size); short > 0 && size > 0 && size <= t.Capacity() {
@@ -76,7 +79,8 @@ func (t *Table) ReclaimSlabs() {
 func (t *Table) Tick() time.Duration {
 	t.values.Compact()
 	withholds := t.releaseWithheld()
-	if t.spill.Tick() || withholds {
+	spills, admits := t.spill.Tick(), t.admission.Serve()
+	if overflows := t.moveOffHeap(); spills || admits || withholds || overflows {
 		return loop.TickBusy
 	}
 	return loop.TickIdle
@@ -137,7 +141,8 @@ func (h spillHost) Call(w Waiter) spill.Call {
 // spillDisk reads and writes in the background.
 type spillDisk struct {
 	*store.Disk
-	t *Table
+	t     *Table
+	reads chan struct{} // has an element for each running read
 }
 
 func (d spillDisk) Write(id yr.ID, place yr.Place, nested []yr.ID, swap bool, done func(store.Spot, error)) {
@@ -165,28 +170,23 @@ func (d spillDisk) write(ctx context.Context, id yr.ID, place yr.Place, nested [
 	return put(ctx, id, nested, from)
 }
 
-func (d spillDisk) Read(id yr.ID, spot store.Spot, urgency spill.Urgency, done func(yr.Place, error)) bool {
-	reserve := d.t.opt.Store.Reserve
-	if urgency == spill.Exceed {
-		reserve = d.t.opt.Store.ReserveForRead
-	}
-	space, err := reserve(d.t.readerOf(id), spot.Length)
-	if yr.CodeOf(err) == yr.StoreFull && urgency != spill.Fail {
-		return false
-	}
-	if err == nil && d.tryRead(id, spot, space.Bytes()) {
-		place, err := publish(space, nil)
-		d.t.keys.PostWhole(func() { done(place, err) })
-		return true
-	}
-	d.t.loop.Go(func(ctx context.Context) {
-		if err == nil {
-			err = d.Get(ctx, spot, space.Bytes())
+func (d spillDisk) Read(id yr.ID, spot store.Spot, done func(yr.Place, error)) {
+	d.t.requestSpace(d.t.readerOf(id), spot.Length, true, func(space *store.Reservation, err error) {
+		if err == nil && d.tryRead(id, spot, space.Bytes()) {
+			place, err := publish(space, nil)
+			d.t.keys.PostWhole(func() { done(place, err) })
+			return
 		}
-		place, err := publish(space, err)
-		d.t.loop.Do(func() { done(place, err) })
+		d.t.loop.Go(func(ctx context.Context) {
+			if err == nil {
+				d.reads <- struct{}{}
+				err = d.Get(ctx, spot, space.Bytes())
+				<-d.reads
+			}
+			place, err := publish(space, err)
+			d.t.loop.Do(func() { done(place, err) })
+		})
 	})
-	return true
 }
 
 // tryRead reads the value of a key under the lock, if it is small and in the page cache.

@@ -9,6 +9,7 @@ import (
 	"context"
 	"time"
 
+	"yr/agent/admission"
 	"yr/agent/fetch"
 	"yr/agent/loop"
 	"yr/agent/peers"
@@ -92,6 +93,8 @@ type Table struct {
 	references *references.Table[*peers.Peer]
 	transfers  *fetch.Transfers[Waiter]
 	spill      *spill.Memory[Waiter]
+	admission  *admission.Queue
+	overflows  map[yr.Tenant]*heapOverflow // see heap.go
 	values     *values.Objects[Waiter]
 	cache      *store.Holder[Waiter] // holds the copies of other nodes' objects
 	cachedFor  map[yr.ID]*peers.Peer // the peer that has sent each cached argument
@@ -116,7 +119,7 @@ type Table struct {
 	offload     func(bytes uint64) bool // see SetOffload
 	admitting   int                     // calls of Admit that wait
 	reclaimedAt time.Time
-	shortAt     time.Time // when Reserve last found no space
+	shortAt     time.Time // see ShortOfMemory
 	reportedAt  time.Time
 	withheld    withheld
 	triedAt     time.Time // the critical section that triedBytes belongs to
@@ -127,6 +130,7 @@ type Table struct {
 	excess    excess
 
 	puts, fetchedBytes uint64
+	fileBytes          uint64 // of the requests that have got a file instead of memory
 }
 
 // New returns an empty table. KeyValues and Attach complete it.
@@ -145,9 +149,11 @@ func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	t.cache, t.cachedFor = t.names.Join(yr.NewID(), ""), make(map[yr.ID]*peers.Peer)
 	var disk spill.Disk
 	if opt.Disk != nil {
-		disk = spillDisk{opt.Disk, t}
+		disk = spillDisk{opt.Disk, t, make(chan struct{}, maxDiskReads)}
 		t.names.Spilled = opt.Store.Shares().Meter(quota.Spilled, func() int64 { return int64(min(opt.Disk.Limit(), share.Unlimited)) })
+		opt.Store.UseDisk(opt.Disk, t.names.Spilled)
 	}
+	t.admission, t.overflows = admission.New(admissionHost{t}), map[yr.Tenant]*heapOverflow{}
 	t.spill = spill.New(t.names, spillHost{t}, disk)
 	t.spill.Shares, t.freedAt = spillHost{t}, map[yr.Tenant]time.Time{}
 	t.transfers = fetch.New(t.names, fetchHost{t})
@@ -357,6 +363,8 @@ func (t *Table) freePlace(p yr.Place) {
 	t.places.remove(p)
 	if lessee, ok := t.opt.Store.Free(p); ok {
 		t.SendFreed(lessee, p)
+	} else {
+		t.MemoryFreed()
 	}
 }
 
@@ -368,6 +376,8 @@ func (t *Table) SendFreed(lessee yr.ID, p yr.Place) {
 		c.freedWhileResuming = append(c.freedWhileResuming, p)
 	default:
 		c.SendFreed(p)
+		c.freedSinceLease = true
+		c.repeatLease()
 	}
 }
 

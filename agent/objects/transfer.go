@@ -3,21 +3,15 @@ package objects
 import (
 	"context"
 	"os"
-	"time"
 
 	"yr/agent/peers"
 	"yr/agent/spill"
-	"yr/pkg/retry"
-	"yr/pkg/share"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
 )
 
 // Transfers of bytes between nodes, and the cache of copies. Package fetch decides; this file does the copying.
-
-// A transfer waits for free shared memory until nothing was spilled for reserveTimeout, and at most for reserveLimit.
-const reserveTimeout, reserveLimit = 10 * time.Second, time.Minute
 
 // Fetch brings an object into this node's memory. It returns 1 if w will be notified, and 0 if there is nothing to wait for.
 func (t *Table) Fetch(o *Object, w Waiter) int {
@@ -75,7 +69,7 @@ func (t *Table) download(ctx context.Context, id yr.ID, source store.Source) (yr
 		if space == nil { // a second attempt uses the same space
 			var payer store.Payer
 			t.loop.Do(func() { payer = t.readerOf(id) })
-			space, err = t.reserve(ctx, payer, source.Size, id)
+			space, err = t.Reserve(ctx, payer, source.Size)
 			if err != nil {
 				return nil, err
 			}
@@ -101,43 +95,6 @@ func publish(space *store.Reservation, err error) (yr.Place, error) {
 	}
 	return yr.Place{}, err
 }
-
-// Reserve waits for space in shared memory, without the lock.
-func (t *Table) Reserve(ctx context.Context, payer store.Payer, size uint64) (*store.Reservation, error) {
-	return t.reserve(ctx, payer, size, yr.ID{})
-}
-
-// reserve is Reserve for the copy of an object, if that is not zero. The read of a key may exceed the capacity.
-func (t *Table) reserve(ctx context.Context, payer store.Payer, size uint64, object yr.ID) (*store.Reservation, error) {
-	reserve, began := t.opt.Store.Reserve, time.Now()
-	ctx, cancel := context.WithTimeout(ctx, reserveLimit)
-	defer cancel()
-	spilled, spilledAt := uint64(0), time.Now()
-	for pause := (retry.Backoff{Min: 200 * time.Microsecond, Max: 20 * time.Millisecond}); ; {
-		space, err := reserve(payer, size)
-		if yr.CodeOf(err) != yr.StoreFull {
-			return space, err
-		}
-		t.loop.Do(func() {
-			t.FreeAfter(err, payer, size)
-			if !share.IsRefusal(err) {
-				t.shortAt = t.loop.Now()
-			}
-			if !object.IsZero() && time.Since(began) >= spill.ExceedAfter && hasKeyReader(t.Get(object)) {
-				reserve = t.opt.Store.ReserveForRead
-			}
-			if now := t.spill.Stats().Spilled; now != spilled {
-				spilled, spilledAt = now, time.Now()
-			}
-		})
-		if time.Since(spilledAt) >= reserveTimeout || !pause.Sleep(ctx) {
-			return nil, err
-		}
-	}
-}
-
-// ShortOfMemory reports whether Reserve has had to wait within the last second.
-func (t *Table) ShortOfMemory() bool { return t.loop.Since(t.shortAt) < time.Second }
 
 // Cached returns the local entry for an argument of a peer's call. A new entry stays in the cache until that peer
 // frees the object, is restarted or is lost.

@@ -65,7 +65,7 @@ func (t *Table) Counters() map[string]uint64 {
 		"objects": uint64(s.Objects), "segments": uint64(s.Segments), "loans": uint64(t.references.Len()),
 		"store_live_bytes": s.Live, "store_leased_bytes": s.Leased, "inline_bytes": s.Inline,
 		"puts_total": t.puts, "fetched_bytes_total": t.fetchedBytes,
-		"spilled_bytes_total": moved.Spilled, "restored_bytes_total": moved.Restored,
+		"spilled_bytes_total": moved.Spilled, "restored_bytes_total": moved.Restored, "file_backed_bytes_total": t.fileBytes,
 		"spill_errors_total": moved.WriteErrors, "restore_errors_total": moved.ReadErrors,
 		"keys_disk_damaged_total": moved.Damaged, "store_used_bytes": t.opt.Store.Occupied(),
 	}

@@ -14,7 +14,7 @@ import (
 
 // withBlocks returns a node with 64 MiB of memory, and the keys of 100 MiB of values, the oldest first.
 func withBlocks(t *testing.T) (n *node, a *keyClient, names []string) {
-	n = newNode(t, cores(1), withDisk(1024*mib))
+	n = newNode(t, cores(1), withDisk(128*mib))
 	a = n.keyClient()
 	for i := range 50 {
 		names = append(names, fmt.Sprint("k", i))
@@ -41,12 +41,12 @@ func TestABatchThatIsLargerThanMemoryIsRefusedWithoutAnyWork(t *testing.T) {
 func TestLargeBatchesTakeTurnsAndEndWithTheirCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, names := withBlocks(t)
-		// The writer keeps its slabs while it reads no frames, so the first batch waits for memory.
+		// The writer keeps its slabs while it reads no frames, so the first batch waits for memory or for a file.
 		first, second := n.keyClient(), n.keyClient()
 		abandoned := first.ask(0, names[:24]...)
 		synctest.Wait()
 		waiting := second.ask(0, names[24:46]...)
-		time.Sleep(time.Second)
+		time.Sleep(200 * time.Millisecond)
 		require.Zero(t, n.router.Counters()["keys_hits_total"], "no batch is complete")
 		first.send(wire.AppendGiveUp(nil, abandoned))
 		for range 20 {
@@ -60,6 +60,9 @@ func TestLargeBatchesTakeTurnsAndEndWithTheirCallers(t *testing.T) {
 func TestABatchThatFindsNoRoomGivesWayToOtherReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, names := withBlocks(t) // the writer keeps its slabs, as above
+		for file, err := n.store.NewFile("", mib); err == nil; file, err = n.store.NewFile("", mib) {
+			defer file.Close() // the disk has no room for a file either
+		}
 		greedy, other := n.keyClient(), n.keyClient()
 		batch := greedy.ask(0, names[:24]...)
 		time.Sleep(5 * time.Second)

@@ -263,6 +263,7 @@ func (s *Session) returnSlab(body []byte, kept uint64) error {
 	} else {
 		err = s.r.opt.Store.Return(s.ID(), segment, generation)
 	}
+	s.r.objects.MemoryFreed()
 	if err != nil { // the lease was an earlier daemon's
 		s.r.opt.Log.Debug().Err(err).Stringer("session", s.ID()).Msg("a slab was returned that is not leased")
 	}

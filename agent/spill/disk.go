@@ -12,14 +12,12 @@ import (
 // The disk's side: objects written, and read back.
 
 const (
-	// threads is how many objects are written at a time, and how many read.
+	// threads is how many objects are written at a time, and how many of each tenant are read.
 	threads = 4
 	// pause is how long nothing is written after the disk was full or failed.
 	pause = time.Second
 	// shedBytes is how much room on a full disk is made at a time.
 	shedBytes = 64 << 20
-	// roomPatience is how long an object waits for room in memory.
-	roomPatience = 10 * time.Second
 )
 
 type writes[W any] struct {
@@ -36,31 +34,23 @@ type writes[W any] struct {
 }
 
 type restores[W any] struct {
-	wanted  []*restore[W] // not admitted yet
-	rested  time.Time     // nor before this
-	queue   []*restore[W]
-	running int
-	pumping bool // room is being made for them
-
-	values  []*restore[W] // of keys, which have not begun
-	reading int           // those that have
+	wanted   []*restore[W] // not admitted yet; the admitted ones are in their tenants' accounts
+	rested   time.Time     // nor before this
+	swapping bool          // see Swap
 }
 
 // restore is an object that is wanted in memory again.
 type restore[W any] struct {
-	n     *store.Name[W] // held
-	id    yr.ID
-	spot  store.Spot
-	until time.Time // zero: its turn has not come
-	done  func(place yr.Place, err error)
-
-	atShare bool // its last attempt found the share of its tenant full
+	n    *store.Name[W] // held
+	id   yr.ID
+	spot store.Spot
+	done func(place yr.Place, err error)
 }
 
 // MayWrite reports whether objects can leave memory for the disk now.
 func (m *Memory[W]) MayWrite() bool {
 	w := &m.writes
-	return m.disk != nil && (!m.writesPaused() || w.full && m.restores.pumping)
+	return m.disk != nil && (!m.writesPaused() || w.full && m.restores.swapping)
 }
 
 func (m *Memory[W]) writesPaused() bool { return m.host.Now().Before(m.writes.paused) }
@@ -69,6 +59,14 @@ func (m *Memory[W]) writesPaused() bool { return m.host.Now().Before(m.writes.pa
 func (m *Memory[W]) Busy() bool {
 	w := &m.writes
 	return w.trouble == "" && (w.running > 0 || m.host.Now().Sub(w.lastAt) < pause)
+}
+
+// LastWrite returns when an object was last being written to a disk that takes it.
+func (m *Memory[W]) LastWrite() time.Time {
+	if w := &m.writes; w.running == 0 || w.trouble != "" {
+		return w.lastAt
+	}
+	return m.host.Now()
 }
 
 // toDisk has the bytes of an object written.
@@ -226,59 +224,38 @@ func (m *Memory[W]) Explain(err error) error {
 // live place or with an error: StoreFull if there was no room for long, DiskFailed if the
 // bytes are lost. The caller holds n.
 func (m *Memory[W]) Restore(n *store.Name[W], done func(place yr.Place, err error)) {
-	q, t := &m.restores, &restore[W]{n: n, id: n.ID, spot: n.Value.Source.Spot, done: done}
-	if m.onDisk.values[n] != nil {
-		q.values = append(q.values, t)
-		m.pump()
-		if len(q.values) > 0 && q.reading < valueReaders {
-			m.host.Wake()
-		}
+	t := &restore[W]{n: n, id: n.ID, spot: n.Value.Source.Spot, done: done}
+	if isValue := m.onDisk.values[n] != nil; isValue { // it is not queued, so one without room delays no other
+		m.Swap(func() { m.Balance(t.spot.Length) })
+		m.disk.Read(t.id, t.spot, func(place yr.Place, err error) { m.restored(t, place, err) })
 		return
 	}
-	q.wanted = append(q.wanted, t)
+	m.restores.wanted = append(m.restores.wanted, t)
 	m.host.Wake() // not now: who waits for it is known when the caller is done
 }
 
-// pump starts reading what there is room for.
+// Swap runs makeRoom for an object that comes back from disk. The objects that leave for it may use the last room there.
+func (m *Memory[W]) Swap(makeRoom func()) {
+	was := m.restores.swapping
+	m.restores.swapping = true
+	makeRoom()
+	m.restores.swapping = was
+}
+
+// pump starts the reads whose turn has come.
 func (m *Memory[W]) pump() {
-	q := &m.restores
-	if q.pumping {
-		return
-	}
-	q.pumping = true
-	defer func() { q.pumping = false }()
-	m.readValues()
 	m.admit()
-	var waiting []yr.Tenant // for their shares
-	for q.running < threads && m.promoteRestore(waiting) {
-		t := q.queue[0]
-		now := m.host.Now()
-		if t.until.IsZero() {
-			t.until = now.Add(roomPatience)
+	for _, a := range m.accounts {
+		for a.reading < threads && len(a.restores) > 0 {
+			t := a.restores[0]
+			a.restores[0], a.restores = nil, a.restores[1:]
+			a.reading++
+			m.disk.Read(t.id, t.spot, func(place yr.Place, err error) {
+				a.reading--
+				m.restored(t, place, err)
+			})
+			m.Swap(func() { m.MakeRoom(0) }) // for the next one, while this one is read
 		}
-		done := func(place yr.Place, err error) {
-			q.running--
-			m.restored(t, place, err)
-		}
-		if !m.disk.Read(t.id, t.spot, Wait, done) {
-			if !m.awaitsShare(t) {
-				m.MakeRoom(t.spot.Length)
-			} else if now.Before(t.until) {
-				waiting = append(waiting, t.n.Tenant)
-				continue
-			}
-			urgency := Wait
-			if !now.Before(t.until) {
-				urgency = Fail
-			}
-			if !m.disk.Read(t.id, t.spot, urgency, done) {
-				return
-			}
-		}
-		q.queue[0] = nil
-		q.queue = q.queue[1:]
-		q.running++
-		m.MakeRoom(0) // for the next one, while this one is read
 	}
 }
 
@@ -292,14 +269,20 @@ func (m *Memory[W]) restored(t *restore[W], place yr.Place, err error) {
 			m.disk.Delete(t.spot) // what cannot be read is no use
 			m.giveUpValue(t.n, err)
 		}
-		err = yr.Wrap("restore object "+t.id.String(), yr.Internal, m.Explain(err))
+		err = yr.Wrap("restore object "+t.id.String(), yr.Internal, err)
 	}
 	t.done(place, err)
 	if m.onDisk.evictable == 0 && m.disk.Tight() { // the room of what was swapped in is for the next one
 		m.shed()
 	}
 	m.pump()
-	if q := &m.restores; len(q.values) > 0 && q.reading == 0 {
-		m.host.Wake()
+}
+
+// giveUpValue is told that an object on disk is damaged. If it is the value of a key, that becomes a miss.
+func (m *Memory[W]) giveUpValue(n *store.Name[W], cause error) {
+	if m.onDisk.values[n] != nil && n.Value.Kind == store.Away {
+		m.onDisk.remove(n)
+		m.stats.Damaged++
+		m.host.Damaged(n, cause)
 	}
 }

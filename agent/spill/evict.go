@@ -93,8 +93,11 @@ func (m *Memory[W]) MakeRoom(size uint64) (short uint64) {
 	m.chooseAny(&s)
 	if now := m.host.Now(); s.want > 0 && now.Sub(l.lookedDeep) >= deepEvery {
 		l.lookedDeep, s.undelivered = now, m.host.Undelivered()
+		if size > 0 {
+			m.listSmall()
+		}
 		m.chooseAny(&s)
-		if size > 0 && l.bytes == 0 && !m.restores.pumping {
+		if size > 0 && l.bytes == 0 && !m.restores.swapping {
 			m.pins.yields = now.Add(yieldFor)
 		}
 	}
@@ -111,6 +114,9 @@ func (m *Memory[W]) chooseAny(s *selection[W]) {
 		m.choose(&m.onlyHere, s)
 	}
 }
+
+// DropCopies has want bytes leave memory that are also on disk or on another node.
+func (m *Memory[W]) DropCopies(want uint64) { m.moveAhead(&m.elsewhere, want) }
 
 // moveAhead has want bytes of a list leave memory, without asking processes for their slabs.
 func (m *Memory[W]) moveAhead(l *list.List, want uint64) {
@@ -152,7 +158,7 @@ func (m *Memory[W]) consider(e *resident[W], s *selection[W]) {
 	if n.Value.Source == nil && !m.claimDisk(e, s) {
 		return
 	}
-	e.move = &move[W]{e: e, id: n.ID, place: n.Value.Place, used: e.used, swap: m.restores.pumping}
+	e.move = &move[W]{e: e, id: n.ID, place: n.Value.Place, used: e.used, swap: m.restores.swapping}
 	s.moves = append(s.moves, e.move)
 	m.evictions.bytes += n.Size()
 	s.want -= min(s.want, n.Size())
@@ -211,6 +217,17 @@ func (m *Memory[W]) readers(n *store.Name[W]) (sessions []yr.ID, ok bool) {
 // Answered is told that a session has no view of these objects, of those that it was
 // asked for in a round, and has forgotten where they lay. It looks at the others.
 func (m *Memory[W]) Answered(session yr.ID, round uint64, agreed func(object yr.ID) bool) {
+	m.endQuestion(session, round, func(v *move[W]) bool {
+		isFree, isListed := agreed(v.id), m.in[v.e.n] == v.e
+		if isLastAnswer := !isFree || v.waits == 1; isLastAnswer && isListed {
+			m.setViewed(v.e, !isFree)
+		}
+		return isFree
+	})
+}
+
+// endQuestion continues or refuses the moves about which a session was asked in a round.
+func (m *Memory[W]) endQuestion(session yr.ID, round uint64, agreed func(v *move[W]) bool) {
 	q := m.evictions.rounds[round]
 	if q == nil || q.asked[session] == nil {
 		return // too late
@@ -223,7 +240,7 @@ func (m *Memory[W]) Answered(session yr.ID, round uint64, agreed func(object yr.
 	for _, v := range moves {
 		switch {
 		case v.over:
-		case !agreed(v.id):
+		case !agreed(v):
 			m.refuse(v)
 		default:
 			if v.waits--; v.waits == 0 {
@@ -248,10 +265,13 @@ func (m *Memory[W]) expireRounds() {
 			continue
 		}
 		for session := range q.asked {
-			m.Answered(session, number, func(yr.ID) bool { return false })
+			m.endQuestion(session, number, func(*move[W]) bool { return false })
 		}
 	}
 }
+
+// Leaving returns the bytes that are on their way out of memory.
+func (m *Memory[W]) Leaving() uint64 { return m.evictions.bytes }
 
 // agreed goes on with a move that nobody objects to.
 func (m *Memory[W]) agreed(v *move[W]) {
@@ -278,7 +298,6 @@ func (m *Memory[W]) depart(v *move[W], source *store.Source) {
 	} else {
 		m.evictions.bytes -= v.place.Length
 	}
-	m.pump()
 }
 
 // refuse ends a move that somebody objects to.

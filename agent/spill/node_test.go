@@ -135,22 +135,32 @@ func (n *node) Write(id yr.ID, p yr.Place, _ []yr.ID, swap bool, done func(store
 	})
 }
 
-func (n *node) Read(id yr.ID, spot store.Spot, urgency spill.Urgency, done func(yr.Place, error)) bool {
-	full := n.used+spot.Length > capacity
-	if full && urgency != spill.Fail {
-		return false
+// Read waits for memory as the node's queue does, but only for ten seconds and without its last resorts.
+func (n *node) Read(id yr.ID, spot store.Spot, done func(yr.Place, error)) {
+	deadline := n.now.Add(10 * time.Second)
+	var try func()
+	try = func() {
+		if n.used+spot.Length > capacity {
+			n.memory.DropCopies(spot.Length)
+		}
+		if n.used+spot.Length > capacity {
+			n.memory.Swap(func() { n.memory.MakeRoom(spot.Length) })
+		}
+		switch {
+		case n.used+spot.Length <= capacity:
+			n.used += spot.Length
+			n.later = append(n.later, func() {
+				require.Equal(n.t, id, n.stored[spot], "it reads what it wrote")
+				n.places++
+				done(yr.Place{Offset: n.places, Length: spot.Length}, nil)
+			})
+		case n.now.Before(deadline):
+			n.later = append(n.later, try)
+		default:
+			n.later = append(n.later, func() { done(yr.Place{}, yr.E("reserve", yr.StoreFull, "no room")) })
+		}
 	}
-	if full {
-		n.later = append(n.later, func() { done(yr.Place{}, yr.E("reserve", yr.StoreFull, "no room")) })
-		return true
-	}
-	n.used += spot.Length
-	n.later = append(n.later, func() {
-		require.Equal(n.t, id, n.stored[spot], "it reads what it wrote")
-		n.places++
-		done(yr.Place{Offset: n.places, Length: spot.Length}, nil)
-	})
-	return true
+	try()
 }
 
 func (n *node) Delete(spot store.Spot) {

@@ -89,10 +89,10 @@ func (m *Memory[W]) unpin() {
 	}
 }
 
-// eachArgument calls f with every object of some size that a call takes by value.
+// eachArgument calls f with every object outside the heap that a call takes by value.
 func (m *Memory[W]) eachArgument(c Call, f func(*store.Name[W])) {
 	c.Arguments(func(id yr.ID) {
-		if n := m.names.Get(id); n != nil && n.State == store.Ready && n.Size() >= MinSize {
+		if n := m.names.Get(id); n != nil && n.State == store.Ready && n.Value.Kind != store.Inline {
 			f(n)
 		}
 	})
@@ -115,7 +115,8 @@ func (m *Memory[W]) admit() {
 		if len(t.n.Waiters) > 0 && !slices.ContainsFunc(t.n.Waiters, may) {
 			return false
 		}
-		q.queue = append(q.queue, t)
+		a := m.accountOf(t.n.Tenant)
+		a.restores = append(a.restores, t)
 		return true
 	})
 	m.pins.refused = refused

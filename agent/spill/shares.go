@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"iter"
 	"maps"
-	"slices"
 	"time"
 
 	"yr/pkg/yr"
@@ -18,8 +17,6 @@ import (
 type Shares interface {
 	// CapacityFor is how much memory a tenant may use.
 	CapacityFor(tenant yr.Tenant) uint64
-	// FreeForRead reports whether a tenant's share lacks room for a copy of size bytes, and then starts to free it.
-	FreeForRead(tenant yr.Tenant, size uint64) (lacks bool)
 	// FreeExcess starts to free memory of a tenant that is over its share, and returns how much of want is leaving.
 	FreeExcess(want uint64) uint64
 }
@@ -32,6 +29,10 @@ type account[W any] struct {
 	writing   uint64    // bytes of its queued and running writes
 	pinned    uint64    // bytes of the pinned arguments of its calls
 	yields    time.Time // as pins.yields, for its own writers
+	movable   uint64    // see Memory.Movable
+
+	restores []*restore[W] // admitted, and not begun
+	reading  int           // restores that have begun
 
 	victims   victimHeap[W] // its evictable values on disk
 	evictable uint64        // their bytes
@@ -90,8 +91,9 @@ func (m *Memory[W]) MakeRoomFor(tenant yr.Tenant, want uint64) (short uint64) {
 	m.chooseOf(a, &s)
 	if now := m.host.Now(); s.want > 0 && now.Sub(m.evictions.lookedDeep) >= deepEvery {
 		m.evictions.lookedDeep, s.undelivered = now, m.host.Undelivered()
+		m.listSmall()
 		m.chooseOf(a, &s)
-		if s.want == want && !m.restores.pumping {
+		if s.want == want && !m.restores.swapping {
 			a.yields = now.Add(yieldFor)
 		}
 	}
@@ -205,29 +207,11 @@ func (m *Memory[W]) mayPin(a *account[W], size uint64) bool {
 	return a.pinned == 0 || fitsNode && !now.Before(a.yields) && a.pinned+size <= own/pinShare
 }
 
-// awaitsShare reports whether a read that has found no memory waits for its tenant's share, and not for the node.
-func (m *Memory[W]) awaitsShare(t *restore[W]) bool {
-	t.atShare = m.Shares != nil && m.Shares.FreeForRead(t.n.Tenant, t.spot.Length)
-	return t.atShare
-}
-
-// promoteRestore moves the first read of a tenant that does not wait to the head of the queue, if there is one.
-func (m *Memory[W]) promoteRestore(waiting []yr.Tenant) bool {
-	queue := m.restores.queue
-	i := slices.IndexFunc(queue, func(t *restore[W]) bool { return !slices.Contains(waiting, t.n.Tenant) })
-	if i > 0 {
-		first := queue[i]
-		copy(queue[1:], queue[:i])
-		queue[0] = first
-	}
-	return i >= 0
-}
-
 // ForgetEmptyAccounts drops the accounts of tenants that have nothing here. It may visit every object.
 func (m *Memory[W]) ForgetEmptyAccounts() {
 	empty := maps.Clone(m.accounts)
 	maps.DeleteFunc(empty, func(_ yr.Tenant, a *account[W]) bool {
-		return a.residents > 0 || a.writing+a.pinned+a.evictable+a.evicting > 0
+		return a.residents+a.reading > 0 || a.writing+a.pinned+a.evictable+a.evicting > 0
 	})
 	if len(empty) == 0 {
 		return

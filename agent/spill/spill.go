@@ -23,10 +23,13 @@ import (
 )
 
 const (
-	// MinSize is the size from which an object is worth a move, in bytes. Values of keys move at any size.
+	// MinSize is the size in bytes from which an object is listed for spilling as soon as it is placed. Smaller ones
+	// are listed only when nothing else can leave, because listing them would slow their puts.
 	MinSize = 64 << 10
 	// spareFresh is how long an object is left to those for whom it was brought in.
 	spareFresh = 20 * time.Millisecond
+	// listEvery is the least time between two searches for small objects.
+	listEvery = 50 * time.Millisecond
 	// lookAt bounds the objects that are looked at in one turn.
 	lookAt = 4096
 )
@@ -89,9 +92,8 @@ type Disk interface {
 	// Write copies an object from memory, with the objects that it refers to. swap: it
 	// makes room for one that comes back, and may use the last room that there is.
 	Write(object yr.ID, place yr.Place, inside []yr.ID, swap bool, done func(spot store.Spot, err error))
-	// Read copies an object into memory. It returns false, and does nothing, if memory has
-	// no room for this urgency.
-	Read(object yr.ID, spot store.Spot, urgency Urgency, done func(place yr.Place, err error)) bool
+	// Read copies an object into memory, once the node has found room for it.
+	Read(object yr.ID, spot store.Spot, done func(place yr.Place, err error))
 	Delete(spot store.Spot)
 	// Tight reports whether the last room is in use.
 	Tight() bool
@@ -115,6 +117,9 @@ type Memory[W any] struct {
 	forDisk             list.List // values of keys that belong on disk
 	copyBytes           uint64    // of elsewhere
 	uses                uint64    // counts placements and uses
+	movable             uint64    // see Movable
+	hasUnlisted         bool      // a small object was placed since listSmall ran
+	listedAt            time.Time // when listSmall ran last
 
 	accounts  map[yr.Tenant]*account[W]
 	onDisk    diskTier[W]
@@ -134,6 +139,7 @@ type resident[W any] struct {
 	spared time.Time // not asked for before
 	used   uint64    // Memory.uses when it was placed or used last
 	gone   bool      // the name was freed
+	viewed bool      // a process had a view of it when it was asked last
 	size   uint64
 
 	account      *account[W]
@@ -176,9 +182,46 @@ func (m *Memory[W]) Placed(n *store.Name[W]) {
 		e := m.placed(n)
 		e.isValue, e.traits, e.justRestored = true, s.traits, true
 		e.spared = time.Time{} // its reader holds it
-	} else if n.Value.Place.Length >= MinSize || m.in[n] != nil {
+	} else if n.Value.Place.Length >= MinSize || n.Value.OnDisk() || m.in[n] != nil {
 		m.placed(n)
+	} else {
+		m.hasUnlisted = true
 	}
+}
+
+// listSmall lets the small objects leave too.
+func (m *Memory[W]) listSmall() {
+	now := m.host.Now()
+	if !m.hasUnlisted || m.disk == nil || now.Sub(m.listedAt) < listEvery+time.Duration(m.names.Len())*restEach {
+		return
+	}
+	m.hasUnlisted, m.listedAt = false, now
+	m.names.Each(func(n *store.Name[W]) bool {
+		if n.State == store.Ready && n.Value.Kind == store.Shared && m.in[n] == nil {
+			m.placed(n)
+		}
+		return true
+	})
+}
+
+// Movable returns the bytes that could leave memory if all processes answered and all running calls had ended: of the
+// whole node, and of one tenant.
+func (m *Memory[W]) Movable(tenant yr.Tenant) (all, ofTenant uint64) {
+	return m.movable, m.accountOf(tenant).movable
+}
+
+// countMovable adds a listed object to the sums of Movable, or removes it with the sign -1.
+func (m *Memory[W]) countMovable(e *resident[W], sign int64) {
+	if e.list != &m.memoryOnly && !e.viewed {
+		change := uint64(sign) * e.size //nolint:gosec // two's complement: a negative number subtracts
+		m.movable, e.account.movable = m.movable+change, e.account.movable+change
+	}
+}
+
+func (m *Memory[W]) setViewed(e *resident[W], viewed bool) {
+	m.countMovable(e, -1)
+	e.viewed = viewed
+	m.countMovable(e, 1)
 }
 
 func (m *Memory[W]) placed(n *store.Name[W]) *resident[W] {
@@ -258,6 +301,7 @@ func (m *Memory[W]) enlist(e *resident[W], l *list.List) {
 		m.delist(e)
 	}
 	e.list, e.at = l, l.PushFront(e)
+	m.countMovable(e, 1)
 	if l == &m.elsewhere {
 		m.copyBytes += e.size
 	}
@@ -265,6 +309,7 @@ func (m *Memory[W]) enlist(e *resident[W], l *list.List) {
 
 func (m *Memory[W]) delist(e *resident[W]) {
 	e.list.Remove(e.at)
+	m.countMovable(e, -1)
 	if e.list == &m.elsewhere {
 		m.copyBytes -= e.size
 	}
@@ -316,8 +361,7 @@ func (m *Memory[W]) Tick() bool {
 	m.expireRounds()
 	m.SpillDiskValues()
 	m.pump()
-	return len(m.evictions.rounds) > 0 || len(m.restores.values) > 0 ||
-		len(m.restores.wanted) > 0 || len(m.restores.queue) > 0 || len(m.pins.calls) > 0
+	return len(m.evictions.rounds) > 0 || len(m.restores.wanted) > 0 || len(m.pins.calls) > 0
 }
 
 // Stats returns the totals.
@@ -325,7 +369,7 @@ func (m *Memory[W]) Stats() Stats { return m.stats }
 
 // Check verifies the books.
 func (m *Memory[W]) Check() error {
-	var leaving uint64
+	var leaving, movable uint64
 	for n, e := range m.in {
 		if e.n != n || e.gone || m.names.Get(n.ID) != n {
 			return fmt.Errorf("object %s is tracked and gone", n.ID)
@@ -336,6 +380,12 @@ func (m *Memory[W]) Check() error {
 		if e.move != nil && !e.move.over {
 			leaving += e.move.place.Length
 		}
+		if e.list != &m.memoryOnly && !e.viewed {
+			movable += e.size
+		}
+	}
+	if movable != m.movable {
+		return fmt.Errorf("%d bytes count as movable, %d are", m.movable, movable)
 	}
 	for _, t := range m.evictions.settling {
 		leaving += t.bytes

@@ -115,6 +115,10 @@ func (e producerEnd) send(position uint64, block []byte, place yr.Place) error {
 }
 
 func (e producerEnd) wait(corr uint64, q wire.Wait) {
+	e.MemoryTimeout = homeTimeout
+	if e.c.peer != nil { // after responseGrace, that node takes this one for silent
+		e.MemoryTimeout = responseGrace * 3 / 4
+	}
 	e.Wait(corr, q)
 	e.c.n.wake()
 }

@@ -185,7 +185,7 @@ func (f ownFrames) Result(delivery uint64, id yr.ID, values []wire.Value, maker 
 
 // isRetryable reports whether a worker's result is an error for which the call may spend a retry.
 func isRetryable(c *calls.Call, values []wire.Value) bool {
-	if !calls.IsFailure(values) {
+	if !calls.IsFailure(values) || values[0].Code == yr.StoreFull { // its result has waited for room already
 		return false
 	}
 	f, ok := c.Target.(*function)

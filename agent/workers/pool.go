@@ -99,7 +99,7 @@ func (f *function) WaitReason() string {
 	}
 	switch left, option, value := f.pool.limit(); {
 	case f.pool.table.throttled[f.pool]:
-		return "it is held back until other calls have read the large results that wait for them"
+		return "it is held back until other calls have read the large results that wait for them, or small results have found room"
 	case len(f.pool.starting) > 0:
 		return cmp.Or(f.pool.demand.Reason(), "a worker is starting")
 	case left <= 0:
@@ -233,7 +233,7 @@ func (p *pool) dispatch() {
 func (p *pool) dispatchQueue() {
 	for c := p.queue.Peek(); c != nil; c = p.queue.Peek() {
 		f := functionOf(c)
-		if f.producer && c.Throttled() {
+		if f.producer && c.Throttled() || p.table.opt.Objects.HeapIsFull(p.key.job.Tenant) {
 			p.throttle()
 			return
 		}

@@ -84,16 +84,31 @@ func (m *Meter) Limits(tenant yr.Tenant) bool {
 	return limit != Unlimited
 }
 
+// Most returns a tenant's limit if the other tenants used nothing.
+func (m *Meter) Most(tenant yr.Tenant) int64 {
+	if m == nil {
+		return Unlimited
+	}
+	return m.limitBeside(payer(tenant), func(int64) int64 { return 0 })
+}
+
 func (m *Meter) limit(tenant yr.Tenant) int64 {
+	return m.limitBeside(tenant, func(capacity int64) int64 {
+		// The default tenant may fill a cache, which gives room up on demand. So it counts for at most half.
+		return m.total - m.used[tenant] - max(0, m.used[yr.DefaultTenant]-capacity/2)
+	})
+}
+
+// limitBeside is limit with the function that says what the other tenants use.
+func (m *Meter) limitBeside(tenant yr.Tenant, others func(capacity int64) int64) int64 {
 	if set := m.shares.Quotas.Limits(tenant)[m.amount]; set >= 0 {
 		return int64(min(set, maxQuota)) * m.unit
 	}
 	if !m.shares.HasDefault(tenant) {
 		return Unlimited
 	}
-	// The default tenant may fill a cache, which gives room up on demand. So it counts for at most half.
 	capacity := m.capacity()
-	return Default(capacity, m.total-m.used[tenant]-max(0, m.used[yr.DefaultTenant]-capacity/2))
+	return Default(capacity, others(capacity))
 }
 
 // Admit returns a *RefusalError unless a tenant has room for more.
@@ -143,20 +158,20 @@ func (m *Meter) FurthestOver() (furthest yr.Tenant, excess int64) {
 	return furthest, excess
 }
 
-// Crowding returns the tenants that should give room to one whose default share they have shrunk: those with a default
-// share that would still use more than it, after it has grown by an amount.
+// Crowding returns the tenants that should give room to one whose default share they have shrunk: those without a
+// quota that would still use more than it, after it has grown by an amount.
 func (m *Meter) Crowding(tenant yr.Tenant, more int64) (larger []yr.Tenant) {
 	if m == nil {
 		return nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	byDefault := func(t yr.Tenant) bool { return m.shares.HasDefault(t) && m.shares.Quotas.Limits(t)[m.amount] < 0 }
-	if !byDefault(tenant) || m.used[tenant]+more > Default(m.capacity(), 0) {
+	byDefault := m.shares.HasDefault(tenant) && m.shares.Quotas.Limits(tenant)[m.amount] < 0
+	if !byDefault || m.used[tenant]+more > Default(m.capacity(), 0) {
 		return nil
 	}
 	for other, used := range m.used {
-		if byDefault(other) && used > m.used[tenant]+more {
+		if m.shares.Quotas.Limits(other)[m.amount] < 0 && used > m.used[tenant]+more {
 			larger = append(larger, other)
 		}
 	}

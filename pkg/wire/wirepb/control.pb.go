@@ -3193,8 +3193,11 @@ func (x *Shutdown) GetSave() bool {
 
 type LeaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Size          uint64                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"` // bytes that must fit
-	Wish          uint64                 `protobuf:"varint,2,opt,name=wish,proto3" json:"wish,omitempty"` // bytes that would be welcome
+	Size          uint64                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`                            // bytes that must fit
+	Wish          uint64                 `protobuf:"varint,2,opt,name=wish,proto3" json:"wish,omitempty"`                            // bytes that would be welcome
+	WaitMs        uint32                 `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`          // how long the request may wait in the node's queue; 0: it is answered at once
+	WaitedMs      uint32                 `protobuf:"varint,4,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`    // how long its caller has waited with earlier requests
+	ForResult     bool                   `protobuf:"varint,5,opt,name=for_result,json=forResult,proto3" json:"for_result,omitempty"` // the slab is for the result of a call, or for work that the cluster has accepted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3243,6 +3246,27 @@ func (x *LeaseRequest) GetWish() uint64 {
 	return 0
 }
 
+func (x *LeaseRequest) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *LeaseRequest) GetWaitedMs() uint32 {
+	if x != nil {
+		return x.WaitedMs
+	}
+	return 0
+}
+
+func (x *LeaseRequest) GetForResult() bool {
+	if x != nil {
+		return x.ForResult
+	}
+	return false
+}
+
 type Lease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Status        *Status                `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
@@ -3250,6 +3274,8 @@ type Lease struct {
 	Generation    uint32                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	Size          uint64                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
 	Spilling      bool                   `protobuf:"varint,110,opt,name=spilling,proto3" json:"spilling,omitempty"` // of a refusal: objects are being moved to disk, so waiting helps
+	Again         bool                   `protobuf:"varint,111,opt,name=again,proto3" json:"again,omitempty"`       // of a refusal: FREED was sent, so look for room in the own slabs, and then ask again
+	Final         bool                   `protobuf:"varint,112,opt,name=final,proto3" json:"final,omitempty"`       // of a refusal: the request has waited. Nodes up to 0.5.0 never queue one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3315,6 +3341,20 @@ func (x *Lease) GetSize() uint64 {
 func (x *Lease) GetSpilling() bool {
 	if x != nil {
 		return x.Spilling
+	}
+	return false
+}
+
+func (x *Lease) GetAgain() bool {
+	if x != nil {
+		return x.Again
+	}
+	return false
+}
+
+func (x *Lease) GetFinal() bool {
+	if x != nil {
+		return x.Final
 	}
 	return false
 }
@@ -6906,10 +6946,14 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\bShutdown\x12\x19\n" +
 	"\bgrace_ms\x18\x01 \x01(\x03R\agraceMs\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04save\x18\x03 \x01(\bR\x04save\"6\n" +
+	"\x04save\x18\x03 \x01(\bR\x04save\"\x8b\x01\n" +
 	"\fLeaseRequest\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04wish\x18\x02 \x01(\x04R\x04wish\"\x9a\x01\n" +
+	"\x04wish\x18\x02 \x01(\x04R\x04wish\x12\x17\n" +
+	"\await_ms\x18\x03 \x01(\rR\x06waitMs\x12\x1b\n" +
+	"\twaited_ms\x18\x04 \x01(\rR\bwaitedMs\x12\x1d\n" +
+	"\n" +
+	"for_result\x18\x05 \x01(\bR\tforResult\"\xc6\x01\n" +
 	"\x05Lease\x12'\n" +
 	"\x06status\x18\x01 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12\x18\n" +
 	"\asegment\x18\x02 \x01(\rR\asegment\x12\x1e\n" +
@@ -6917,7 +6961,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\rR\n" +
 	"generation\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x1a\n" +
-	"\bspilling\x18n \x01(\bR\bspilling\"\x85\x01\n" +
+	"\bspilling\x18n \x01(\bR\bspilling\x12\x14\n" +
+	"\x05again\x18o \x01(\bR\x05again\x12\x14\n" +
+	"\x05final\x18p \x01(\bR\x05final\"\x85\x01\n" +
 	"\n" +
 	"MapRequest\x12!\n" +
 	"\fresume_token\x18\x01 \x01(\tR\vresumeToken\x12\x18\n" +

@@ -6,7 +6,8 @@ namespace yr::core::pb {
 // clang-format off
 namespace WorkerState { enum { kAssignment = 1, kRunning = 2, kLastDelivery = 3, kInstanceState = 4, kFinished = 5 }; }
 namespace Status { enum { kCode = 1, kMessage = 2, kDetail = 3 }; }
-namespace Lease { enum { kStatus = 1, kSegment = 2, kGeneration = 3, kSize = 4, kSpilling = 110 }; }
+namespace Lease { enum { kStatus = 1, kSegment = 2, kGeneration = 3, kSize = 4, kSpilling = 110, kAgain = 111,
+    kFinal = 112 }; }
 namespace Hello { enum { kRole = 1, kPrefix = 2, kLanguage = 3, kLanguageVersion = 4, kSdkVersion = 5, kPid = 6,
     kTenant = 7, kJob = 8, kToken = 9, kResumeToken = 10, kWorkerId = 11, kInterpreter = 12, kCodePaths = 13,
     kWorkingDir = 14, kNamespace = 15, kRecycleMs = 16, kMaxWorkers = 17, kCommand = 18, kHasProgressPage = 19,
@@ -50,7 +51,7 @@ namespace Cancel { enum { kIds = 1, kForce = 2, kRecursive = 3, kInterrupt = 160
 namespace InstanceEvent { enum { kInstanceId = 1, kState = 2, kBoundTo = 3, kStatus = 4, kError = 5,
     kDescriptor = 6, kKept = 7, kMoved = 8, kClass = 9, kCause = 150, kHandleObject = 190 }; }
 namespace Shutdown { enum { kGraceMs = 1, kReason = 2, kSave = 3 }; }
-namespace LeaseRequest { enum { kSize = 1, kWish = 2 }; }
+namespace LeaseRequest { enum { kSize = 1, kWish = 2, kWaitMs = 3, kWaitedMs = 4, kForResult = 5 }; }
 namespace MapRequest { enum { kResumeToken = 1, kSegment = 2, kGeneration = 3, kWritable = 4 }; }
 namespace KeyLatch { enum { kKey = 1, kWrite = 2, kRelease = 3, kOwner = 4 }; }
 namespace KeyList { enum { kPrefix = 1, kLimit = 2, kCursor = 3 }; }

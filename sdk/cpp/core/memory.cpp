@@ -178,12 +178,12 @@ Memory::Memory(Session &session) : session_(session), remote_(session.node().rem
     });
 }
 
-Space Memory::Reserve(size_t size) {
+Space Memory::Reserve(size_t size, bool for_result) {
     if (size >> 62) throw Error(YR_NO_MEMORY, "the value is larger than any memory");
     Space space;
     Lock lock = session_.Enter();
     Arena::Block block = arena_.Take(size);
-    if (!block.slab) block = Grow(lock, size);
+    if (!block.slab) block = Grow(lock, size, for_result);
     space.session_ = session_.shared_from_this();
     space.place_ = block.place;
     space.cold_ = block.cold || remote_;
@@ -192,7 +192,7 @@ Space Memory::Reserve(size_t size) {
     return space;
 }
 
-Arena::Block Memory::Grow(Lock &lock, size_t size) {
+Arena::Block Memory::Grow(Lock &lock, size_t size, bool for_result) {
     const Time began = Clock::now(), limit = After(session_.config().memory_timeout_ms);
     // Learn what our releases have freed: a round trip costs less than pages that were never touched.
     if (!arena_.slabs().empty()) {
@@ -202,18 +202,13 @@ Arena::Block Memory::Grow(Lock &lock, size_t size) {
     for (;;) {
         session_.Wait(lock, kNever, [this] { return !leasing_; });
         if (Arena::Block block = arena_.Take(size); block.slab) return block;
-        Time timeout = std::min(limit, std::max(began, last_freed_) + kStoreFullTimeout);
-        if (!Lease(lock, size, Clock::now() < timeout)) {
-            ReturnEmpty(kNever);
-            Pause(session_, lock);
-        } else if (Arena::Block block = arena_.Take(size); block.slab) {
-            return block;
-        }
+        Lease(lock, size, {began, limit, for_result});
+        if (Arena::Block block = arena_.Take(size); block.slab) return block;
     }
 }
 
-// Returns false if the caller should retry.
-bool Memory::Lease(Lock &lock, size_t size, bool may_wait) {
+// Adds a slab, or else the caller looks at its slabs and asks again.
+void Memory::Lease(Lock &lock, size_t size, const Wait &wait) {
     leasing_ = true;
     Defer done([this] {
         leasing_ = false;
@@ -222,11 +217,23 @@ bool Memory::Lease(Lock &lock, size_t size, bool may_wait) {
     size_t least = size >= Arena::kLarge ? size : Arena::SizeClass(size);
     ProtoWriter request;
     request.Int(pb::LeaseRequest::kSize, least).Int(pb::LeaseRequest::kWish, arena_.NextSlabSize(size));
-    std::string response = session_.RoundTrip(lock, kLease, request.bytes(), After(kRequestTimeoutMs));
+    const auto millis = [](Clock::duration span) {
+        return std::clamp<int64_t>(std::chrono::ceil<std::chrono::milliseconds>(span).count(), 1, INT32_MAX);
+    };
+    const int64_t wait_ms = millis(wait.until - Clock::now());
+    request.Int(pb::LeaseRequest::kWaitMs, wait_ms).Int(pb::LeaseRequest::kWaitedMs, millis(Clock::now() - wait.since));
+    request.Int(pb::LeaseRequest::kForResult, wait.for_result);
+    std::string response = session_.RoundTrip(lock, kLease, request.bytes(), After(wait_ms + kRequestTimeoutMs));
     ProtoReader lease(response);
+    if (lease.Int(pb::Lease::kAgain)) return;
     Place slab = SlabOf(lease);
-    bool never = slab.length > 0 && slab.length < least;  // a refusal carries the largest possible size
-    if (CodeOf(lease) == YR_NO_MEMORY && may_wait && !never) return false;
+    const bool never = slab.length > 0 && slab.length < least;  // a refusal carries the largest possible size
+    const bool lacks_queue = CodeOf(lease) == YR_NO_MEMORY && !lease.Int(pb::Lease::kFinal);  // a node up to 0.5.0
+    const Time repeat_until = std::min(wait.until, std::max(wait.since, last_freed_) + kStoreFullTimeout);
+    if (lacks_queue && !never && Clock::now() < repeat_until) {
+        ReturnEmpty(kNever);
+        return Pause(session_, lock);
+    }
     CheckStatus(lease.Text(pb::Lease::kStatus));
     if (slab.length < least) Malformed("a slab is smaller than was asked for");
 
@@ -236,16 +243,15 @@ bool Memory::Lease(Lock &lock, size_t size, bool may_wait) {
     try {
         if (!remote_) mapping = std::make_shared<Mapping>(OpenSegment(lock, slab, true), slab.length, true);
     } catch (const Error &) {
-        if (lost()) return false;
+        if (lost()) return;
         WriteReturn(session_.out(), slab);
         session_.FlushSoon();
         throw;
     }
     session_.Check();
-    if (lost()) return false;
+    if (lost()) return;
     arena_.Add(slab, std::move(mapping), size);
     session_.TickAt(Clock::now() + kSpareFor);
-    return true;
 }
 
 Mapped Memory::Map(Lock &lock, const Place &place) {

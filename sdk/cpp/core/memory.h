@@ -48,7 +48,8 @@ public:
     explicit Memory(Session &session);
 
     // Without the lock. Leases a slab if need be, and waits a while if the store is full; then throws YR_NO_MEMORY.
-    Space Reserve(size_t size);
+    // A full node still accepts the result of a call.
+    Space Reserve(size_t size, bool for_result = false);
     // The bytes at a place, which the node must be keeping there for this session.
     Mapped Map(Lock &lock, const Place &place);
     // The same, but never through the mapping of an own slab, so the session can go on after Detach.
@@ -79,8 +80,12 @@ private:
         bool used = true;  // since the last tick
     };
 
-    Arena::Block Grow(Lock &lock, size_t size);
-    bool Lease(Lock &lock, size_t size, bool may_wait);
+    struct Wait {
+        Time since, until;
+        bool for_result;
+    };
+    Arena::Block Grow(Lock &lock, size_t size, bool for_result);
+    void Lease(Lock &lock, size_t size, const Wait &wait);
     void Drop(const Place &place, Arena::Holder holder);
     void ReturnEmpty(Time idle_since);
     void Shrink();

@@ -185,7 +185,7 @@ void Worker::Encode(Task &task, const yr_value *values, size_t count, size_t inl
             task.results.push_back(Value::Inline({to, envelope.size()}));
             to += envelope.size();
         } else {
-            envelope.WriteTo(spaces.emplace_back(session_.memory().Reserve(envelope.size())));
+            envelope.WriteTo(spaces.emplace_back(session_.memory().Reserve(envelope.size(), true)));
             task.results.push_back(Value::At(spaces.back().place()));
         }
         task.results.back().contains = Of(values[i].contains, values[i].ncontains);

@@ -25,7 +25,9 @@ const (
 	ownSlab = 16 << 20
 	// spareBytes of empty slabs are kept for spareTime.
 	spareBytes = 256 << 20
-	// fullPatience is how long a store that is full may take to make room.
+	// maxLeaseWait is how long a value may wait in the node's queue for memory.
+	maxLeaseWait = time.Minute
+	// fullPatience is how long a request is repeated for a node without that queue.
 	fullPatience = 5 * time.Second
 	fullStep     = 10 * time.Millisecond
 )
@@ -102,13 +104,20 @@ func spaceOf(n uint64) uint64 {
 // Alloc finds room for a value of n bytes, leasing shared memory if there is none. The
 // caller ends it with Published or Drop.
 func (s *Session) Alloc(ctx context.Context, n uint64) (Room, error) {
-	room, err := s.arena.alloc(ctx, n)
+	room, err := s.arena.alloc(ctx, n, false)
+	room.ctx = ctx
+	return room, err
+}
+
+// AllocResult is Alloc for the result of a call, which a full node still accepts.
+func (s *Session) AllocResult(ctx context.Context, n uint64) (Room, error) {
+	room, err := s.arena.alloc(ctx, n, true)
 	room.ctx = ctx
 	return room, err
 }
 
 // alloc finds room for n bytes, leasing a slab if there is none.
-func (a *arena) alloc(ctx context.Context, n uint64) (Room, error) {
+func (a *arena) alloc(ctx context.Context, n uint64, forResult bool) (Room, error) {
 	if r, ok := a.take(n); ok {
 		return r, nil
 	}
@@ -125,15 +134,19 @@ func (a *arena) alloc(ctx context.Context, n uint64) (Room, error) {
 			return Room{}, err
 		}
 	}
-	for full := time.Now().Add(fullPatience); ; {
+	for since := time.Now(); ; {
 		if r, ok := a.take(n); ok {
 			return r, nil
 		}
-		err := a.lease(ctx, spaceOf(n))
+		waited := min(time.Since(since), maxLeaseWait-time.Millisecond)
+		isFinal, err := a.lease(ctx, &wirepb.LeaseRequest{
+			Size: spaceOf(n), ForResult: forResult,
+			WaitedMs: uint32(waited.Milliseconds()), WaitMs: uint32((maxLeaseWait - waited).Milliseconds()), //nolint:gosec // a minute
+		})
 		switch {
 		case err == nil:
 			continue
-		case yr.CodeOf(err) != yr.StoreFull || time.Now().After(full):
+		case isFinal || yr.CodeOf(err) != yr.StoreFull || waited > fullPatience:
 			return Room{}, err
 		}
 		a.trim(true)
@@ -200,30 +213,37 @@ func (a *arena) place(s *slab, offset, n, space uint64) Room {
 	return r
 }
 
-// lease gets another slab with room for space bytes.
-func (a *arena) lease(ctx context.Context, space uint64) error {
-	own := space >= ownSlab
+// lease gets another slab for a request without a wish. It returns nil also if the caller is to look at its slabs again.
+// isFinal is false for the refusal of a node that has no queue.
+func (a *arena) lease(ctx context.Context, request *wirepb.LeaseRequest) (isFinal bool, _ error) {
+	space := request.GetSize()
 	a.mu.Lock()
-	request := &wirepb.LeaseRequest{Size: space, Wish: max(a.wish, space)}
+	request.Wish = max(a.wish, space)
 	a.mu.Unlock()
-	if own {
+	if space >= ownSlab {
 		request.Wish = space
 	}
 	life := a.s.Life()
 	answer, err := a.s.Ask(ctx, life, func(dst []byte, corr uint64) []byte { return wire.AppendMessage(dst, wire.Lease, corr, request) }, a.leasedLate)
 	if errors.Is(err, ErrBroken) {
-		return nil // look again
-	}
-	if err != nil {
-		return err
+		return false, nil
 	}
 	l := &wirepb.Lease{}
-	if err := wire.DecodeMessage(wire.Leased, answer.Body, l); err != nil {
-		return err
+	if err == nil {
+		err = wire.DecodeMessage(wire.Leased, answer.Body, l)
+	}
+	if err != nil || l.GetAgain() {
+		return false, err
 	}
 	if st := l.GetStatus(); st.GetCode() != 0 {
-		return &yr.Error{Op: "lease shared memory", Code: yr.Code(st.GetCode()), Msg: st.GetMessage()}
+		return l.GetFinal(), &yr.Error{Op: "lease shared memory", Code: yr.Code(st.GetCode()), Msg: st.GetMessage()}
 	}
+	return false, a.addSlab(ctx, life, l, space)
+}
+
+// addSlab maps a slab that was leased for space bytes.
+func (a *arena) addSlab(ctx context.Context, life uint64, l *wirepb.Lease, space uint64) (err error) {
+	own := space >= ownSlab
 	id := segmentID{l.GetSegment(), l.GetGeneration()}
 	g := &Segment{maps: a.maps, id: id, isCopy: true}
 	if !a.s.IsRemote() {

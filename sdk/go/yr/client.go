@@ -127,6 +127,7 @@ type Client struct {
 	own     ownCode
 
 	failsFast bool        // Options.FailIfUnreachable
+	inDaemon  bool        // Options.Node is set, so its values are arguments of work that the cluster has accepted
 	code      []code.Part // the uploads of a program
 
 	numbers   numbers
@@ -178,6 +179,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 		}
 	}
 	c := newClient(session.Options{Node: node, Hello: hello})
+	c.inDaemon = o.Node != nil
 	c.failsFast, c.own.program = o.FailIfUnreachable, hello.GetEnvVars()[programVariable]
 	if o.Node == nil {
 		c.reader.ReadsPickles, c.reader.OnLoss = true, c.session.CheckLoss

@@ -144,13 +144,18 @@ func (os *objects) known(o *object) error {
 	return os.current(o)
 }
 
-// place writes a value to shared memory. The caller publishes or drops the room.
-func (c *Client) place(ctx context.Context, draft *portable.Draft) (session.Room, error) {
+// place writes a value to shared memory. The caller publishes or drops the room. isAccepted says that the value
+// belongs to work that has begun, so that a full node still takes it.
+func (c *Client) place(ctx context.Context, draft *portable.Draft, isAccepted bool) (session.Room, error) {
 	bufferSize := 64 << 10 // it stays in the processor's cache
 	if c.session.IsRemote() {
 		bufferSize = 4 << 20 // each part takes a round trip
 	}
-	room, err := c.session.Alloc(ctx, draft.Size())
+	alloc := c.session.Alloc
+	if isAccepted {
+		alloc = c.session.AllocResult
+	}
+	room, err := alloc(ctx, draft.Size())
 	if err != nil {
 		return room, err
 	}
@@ -169,7 +174,7 @@ func (os *objects) publish(
 		os.mu.Lock()
 		o := os.fresh()
 		os.mu.Unlock()
-		room, err := os.c.place(ctx, draft(o.id))
+		room, err := os.c.place(ctx, draft(o.id), os.c.inDaemon)
 		if err != nil {
 			return nil, err
 		}

@@ -211,7 +211,7 @@ func (t *task) encode(result any, send func(wire.Value)) error {
 	if t.flags&wire.Direct != 0 && size > maxDirect {
 		return core.E("result", core.ParamInvalid, "it has %d bytes, and that of a direct call at most 100 MiB", size)
 	}
-	room, err := c.place(t.w.ctx, &p.draft)
+	room, err := c.place(t.w.ctx, &p.draft, true)
 	if err != nil {
 		return err
 	}

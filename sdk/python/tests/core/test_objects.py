@@ -371,7 +371,7 @@ class FakeNode:
         self.returned = []
         self.count = 0
 
-    def lease(self, size, wish):
+    def lease(self, size, wish, wait):
         self.count += 1
         fd = memfd("t")
         os.ftruncate(fd, max(size, wish))

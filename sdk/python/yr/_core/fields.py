@@ -10,7 +10,7 @@ WORKER_STATE: dict[int, Any] = {1: ("assignment", "y"), 2: ("running", ["y"]), 3
     4: ("instance_state", "u"), 5: ("finished", ["y"])}
 STATUS: dict[int, Any] = {1: ("code", "i"), 2: ("message", "s"), 3: ("detail", "u")}
 LEASE: dict[int, Any] = {1: ("status", STATUS), 2: ("segment", "u"), 3: ("generation", "u"), 4: ("size", "u"),
-    110: ("spilling", "b")}
+    110: ("spilling", "b"), 111: ("again", "b"), 112: ("final", "b")}
 HELLO: dict[int, Any] = {1: ("role", "u"), 2: ("prefix", "s"), 3: ("language", "s"), 4: ("language_version", "s"),
     5: ("sdk_version", "s"), 6: ("pid", "i"), 7: ("tenant", "s"), 8: ("job", "s"), 9: ("token", "s"),
     10: ("resume_token", "s"), 11: ("worker_id", "y"), 12: ("interpreter", "s"), 13: ("code_paths", ["s"]),
@@ -72,7 +72,8 @@ INSTANCE_EVENT: dict[int, Any] = {1: ("instance_id", "y"), 2: ("state", "u"), 3:
     4: ("status", STATUS), 5: ("error", "y"), 6: ("descriptor", "y"), 7: ("kept", "b"), 8: ("moved", "b"),
     9: ("class", "s"), 150: ("cause", "s"), 190: ("handle_object", "y")}
 SHUTDOWN: dict[int, Any] = {1: ("grace_ms", "i"), 2: ("reason", "s"), 3: ("save", "b")}
-LEASE_REQUEST: dict[int, Any] = {1: ("size", "u"), 2: ("wish", "u")}
+LEASE_REQUEST: dict[int, Any] = {1: ("size", "u"), 2: ("wish", "u"), 3: ("wait_ms", "u"), 4: ("waited_ms", "u"),
+    5: ("for_result", "b")}
 MAP_REQUEST: dict[int, Any] = {1: ("resume_token", "s"), 2: ("segment", "u"), 3: ("generation", "u"),
     4: ("writable", "b")}
 KEY_LATCH: dict[int, Any] = {1: ("key", "y"), 2: ("write", "b"), 3: ("release", "b"), 4: ("owner", "u")}

@@ -21,7 +21,7 @@ import time
 import weakref
 from collections import deque
 from types import MethodType
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple
 
 from . import copying
 from .origin import ours
@@ -303,10 +303,17 @@ class Room:
             self._mapping = self._slab.settle(self._mapping, any(view() is not None for view in self._views))
 
 
+class Wait(NamedTuple):
+    """What the node needs to know of a write that may have to wait for memory."""
+
+    since: float  # monotonic
+    for_result: bool
+
+
 class Arena:
     """The slabs of one session and what is free in them.
 
-    ``lease(size, wish)`` returns ``(segment, generation, size, descriptor)`` or raises; or ``None``, after some
+    ``lease(size, wish, wait)`` returns ``(segment, generation, size, descriptor)`` or raises; or ``None``, after some
     time: there was no room, but look again at what is free here. ``give_back(segment, generation)``
     returns a slab to the node; ``settle()`` returns when the agent has said what became free by the
     references that were dropped until now; ``reopen(segment, generation)`` returns another descriptor of a slab.
@@ -314,7 +321,7 @@ class Arena:
 
     def __init__(
         self,
-        lease: Callable[[int, int], tuple | None],
+        lease: Callable[[int, int, Wait], tuple | None],
         give_back: Callable[[int, int], None],
         settle: Callable[[], None] = lambda: None,
         slab: Callable[..., Slab] = Slab,
@@ -336,7 +343,7 @@ class Arena:
         self.freed: list = []  # lists of places that are to be free; append takes no lock
         self._populate: deque = deque()  # (slab, start, end) whose pages are to be mapped
 
-    def write(self, value: Serialized, held: list | None = None) -> Place:
+    def write(self, value: Serialized, held: list | None = None, for_result: bool = False) -> Place:
         """Place a value in shared memory and return where. Raises what ``lease`` raises.
 
         The place is also appended to ``held`` as soon as the space is taken: who gives that list adds it to ``freed``
@@ -345,7 +352,7 @@ class Arena:
         taken: list = [] if held is None else held
         written = held is not None
         try:
-            slab, place, cold = self._reserve(value.size, size_class(value.size), taken)
+            slab, place, cold = self._reserve(value.size, size_class(value.size), taken, for_result)
             slab.write(place.offset, value, cold)
             if cold and value.size >= PWRITE_FROM:
                 self._populate.append((slab, place.offset, place.offset + value.size))
@@ -394,13 +401,14 @@ class Arena:
                     if room[1] or not room[0]:
                         queue.append(entry)
 
-    def _reserve(self, size: int, space: int, taken: list) -> tuple:
+    def _reserve(self, size: int, space: int, taken: list, for_result: bool = False) -> tuple:
         """Return ``(slab, place, cold)`` of free space, and note the place in ``taken``; lease a slab if need be."""
         with self.lock:
             found = self._take(size, space, taken)
         if found:
             return found
         with self._leasing:
+            wait = Wait(time.monotonic(), for_result)
             if self.slabs:  # a round trip costs less than pages that were never touched
                 self._settle()
             while True:
@@ -408,7 +416,7 @@ class Arena:
                     found = self._take(size, space, taken)
                 if found:
                     return found
-                slab = self._new_slab(space)
+                slab = self._new_slab(space, wait)
                 if slab is None:
                     continue
                 with self.lock:
@@ -448,10 +456,10 @@ class Arena:
             self._current = slab
         return _bump(slab, size, space, taken)
 
-    def _new_slab(self, space: int) -> Slab | None:
+    def _new_slab(self, space: int, wait: Wait) -> Slab | None:
         own = space >= OWN_SLAB_FROM
         wish = space if own else max(self._wish, space)
-        lease = self._lease(space, wish)
+        lease = self._lease(space, wish, wait)
         if lease is None:
             return None
         slab = self._make(*lease, own)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import socket
 import time
 from typing import Any, Callable
@@ -11,7 +12,7 @@ from yr.exception import remote_error
 from . import control, wire
 from .connection import SessionLost, connect_socket
 from .copying import address_of
-from .memory import Arena, Descriptor, Mapping, Readers, Room, map_privately
+from .memory import Arena, Descriptor, Mapping, Readers, Room, Wait, map_privately
 from .origin import ours
 from .serialization import Serialized
 from .session import Session
@@ -27,7 +28,8 @@ MAP_PATIENCE = 10.0  # a restarted daemon is back within 3 s
 MAP_STEP = 0.05
 LEASE_LOST = (4299, 1014)  # the segment is gone, or is not known to be ours
 MAX_ASKED = 1 << 62  # bytes: who asks for more gets the same refusal
-LEASE_TIMEOUT = 30.0
+LEASE_TIMEOUT = 30.0  # beyond the time that a request may wait
+MAX_WAIT = 86_400.0  # seconds for one request
 FORGOTTEN_SECONDS = 30.0  # longer than mapping a lease may take
 TRIM_SECONDS = 0.5
 
@@ -67,18 +69,16 @@ class Memory:
         self._leased: dict = {}  # (segment, generation) of leases without a slab, as far as we looked -> since when
         self._short = 0.0  # monotonic: until then memory is short
         self._eased = 0.0  # monotonic: when something was freed last
-        self._full_since = 0.0  # monotonic: since when leases are refused
-        self._full_seen = 0.0  # monotonic: when one was refused last
 
     def _new_arena(self) -> Arena:
         return Arena(self._lease, self._give_back, self._settle, reopen=self._reopen)
 
-    def write(self, value: Serialized, prefix: str, held: list | None = None) -> Place:
+    def write(self, value: Serialized, prefix: str, held: list | None = None, for_result: bool = False) -> Place:
         """Place a value; raises ``YRRuntimeError`` with the agent's text when there is no room.
 
         ``held``: see :meth:`Arena.write`.
         """
-        return self._with_room(prefix, self._arena.write, value, held)
+        return self._with_room(prefix, self._arena.write, value, held, for_result)
 
     @property
     def freed(self) -> list:
@@ -210,10 +210,9 @@ class Memory:
         self._readers.close()
         self._views.close()
 
-    def _lease(self, size: int, wish: int) -> tuple | None:
-        body = control.encode(control.LEASE_REQUEST, {"size": min(size, MAX_ASKED), "wish": min(wish, MAX_ASKED)})
+    def _lease(self, size: int, wish: int, wait: Wait) -> tuple | None:
         while True:
-            lease = self._granted(body, size)
+            lease = self._granted(size, wish, wait)
             if lease is None:
                 return None
             segment, generation = lease["segment"], lease["generation"]
@@ -228,33 +227,41 @@ class Memory:
                 self._give_back(segment, generation)
                 raise
 
-    def _granted(self, body: bytes, size: int) -> dict | None:
-        """Ask for a lease; ``None`` if the store is full and may not be for long.
-
-        A refusal says how much there could be at most: who asks for more need not ask again.
-        """
-        session = self._session
-        reply = session.ask(wire.LEASE, body, LEASE_TIMEOUT)
+    def _granted(self, size: int, wish: int, wait: Wait) -> dict | None:
+        """Ask for a lease, which waits in the node's queue; ``None`` if the caller is to look at its slabs again."""
+        waited = time.monotonic() - wait.since
+        left = min(max(self.patience - waited, 0.001), MAX_WAIT)
+        request = {
+            "size": min(size, MAX_ASKED),
+            "wish": min(wish, MAX_ASKED),
+            "wait_ms": math.ceil(left * 1000),
+            "waited_ms": int(min(waited, MAX_WAIT) * 1000),
+            "for_result": wait.for_result,
+        }
+        reply = self._session.ask(wire.LEASE, control.encode(control.LEASE_REQUEST, request), left + LEASE_TIMEOUT)
         if reply is None:
-            raise StoreError(4005, f"the yr daemon gave no memory within {LEASE_TIMEOUT:.0f} s; see `yr status`")
+            raise StoreError(4005, f"the yr daemon gave no memory within {left + LEASE_TIMEOUT:.0f} s; see `yr status`")
         lease = control.decode(control.LEASE, reply)
         status = lease["status"] or {"code": 0, "message": ""}
-        now = time.monotonic()
-        if status["code"] == STORE_FULL and not 0 < lease["size"] < size:
-            if now - self._full_seen > SHORT_SECONDS:
-                self._full_since = now
-            self._full_seen = now
-            if lease["spilling"]:
-                self._eased = now
-            if now - max(self._full_since, self._eased) <= FULL_PATIENCE and now - self._full_since <= self.patience:
-                if not self._arena.freed:  # otherwise the caller may find room in its slabs
-                    self._arena.trim(everything=True)
-                session.wait(lambda: bool(self._arena.freed), now + FULL_STEP)
-                return None
-        self._full_seen = 0.0
+        if lease["again"] or (status["code"] == STORE_FULL and self._paused_for_old_node(lease, size, wait)):
+            return None
         if status["code"]:
             raise StoreError(status["code"], status["message"])
         return lease
+
+    def _paused_for_old_node(self, refusal: dict, size: int, wait: Wait) -> bool:
+        """Pause before a request is repeated, if a node without a queue has refused it and may soon have room."""
+        now = time.monotonic()
+        if refusal["spilling"]:
+            self._eased = now
+        never_fits = 0 < refusal["size"] < size
+        is_late = now - max(wait.since, self._eased) > FULL_PATIENCE or now - wait.since > self.patience
+        if refusal["final"] or never_fits or is_late:
+            return False
+        if not self._arena.freed:  # otherwise the caller may find room in its slabs
+            self._arena.trim(everything=True)
+        self._session.wait(lambda: bool(self._arena.freed), now + FULL_STEP)
+        return True
 
     def _settle(self) -> None:
         session = self._session

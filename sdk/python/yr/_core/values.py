@@ -97,8 +97,8 @@ class Values:
         return self._publish(id, data, data.contains)
 
     def place(self, value: Serialized) -> Place:
-        """Write a value to shared memory; the caller publishes the place."""
-        return self._memory.write(value, "failed to put object")
+        """Write a result to shared memory; the caller publishes the place."""
+        return self._memory.write(value, "failed to put object", for_result=True)
 
     def discard(self, places: list[Place]) -> None:
         """Free places from :meth:`place` that will not be published."""
