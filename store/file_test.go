@@ -83,9 +83,10 @@ func TestSmallBlobsOfTheDaemonShareAFile(t *testing.T) {
 func TestAFileSurvivesARestart(t *testing.T) {
 	kept := parent{}
 	before := New(Options{Capacity: mib, Keep: kept.keep, Drop: kept.drop})
-	withSpillDisk(t, before, 32*mib)
+	first, _ := withSpillDisk(t, before, 32*mib)
 	p := (&rig{Store: before, t: t}).put(alice, leaseFile(t, before, "shop", 2*mib), 0, 2*mib)
 	require.NoError(t, before.Close(context.Background()))
+	require.NoError(t, first.Close(context.Background()))
 
 	y := open(t, Options{Capacity: mib})
 	for name, f := range kept {

@@ -83,6 +83,8 @@ type Caller struct {
 	Job      *jobs.Job // nil for a peer
 	Worker   Worker    // nil unless the session is a worker's
 	Internal bool      // the session belongs to the daemon itself
+	InWorker bool      // it is the program of a submitted job, and so runs inside the reservation of a worker
+	Waits    bool      // that program has sent BLOCKED
 
 	InstanceEnded func() // called when the session is told of the end or move of an instance; may be nil
 
@@ -91,9 +93,9 @@ type Caller struct {
 	sent       Replay // of a peer
 }
 
-// Blocked reports whether the caller is a worker that waits inside a call. s may be nil.
+// Blocked reports whether the caller waits, and keeps the reservation of a worker meanwhile. s may be nil.
 func (s *Caller) Blocked() bool {
-	return s != nil && !s.Closed() && s.Worker != nil && s.Worker.Blocked()
+	return s != nil && !s.Closed() && (s.Waits || s.Worker != nil && s.Worker.Blocked())
 }
 
 // Call is one invocation. It owns a copy of its bytes, because a retry needs them after the frame is gone.

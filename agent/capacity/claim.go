@@ -58,6 +58,8 @@ type Claim struct {
 	yieldsTo    *class
 	yieldedAt   time.Time // when its workload was asked to stop it
 
+	waitsSince time.Time // see LendWhileWaiting; zero while the worker does not wait
+
 	offeredUpTo   int       // see queue.arrivals
 	longIdleSince time.Time // the start of the last idle period that offerLongIdle has seen
 }
@@ -288,7 +290,10 @@ func (l *Ledger) LendCPU(c *Claim) {
 }
 
 // ReclaimCPU undoes LendCPU. The free CPU is negative while others still use it.
-func (l *Ledger) ReclaimCPU(c *Claim) { l.setLent(&c.reservation, false) }
+func (l *Ledger) ReclaimCPU(c *Claim) {
+	c.waitsSince = time.Time{}
+	l.setLent(&c.reservation, false)
+}
 
 // LendInstanceCPU calls LendCPU or ReclaimCPU for the worker of an instance.
 func (l *Ledger) LendInstanceCPU(instance yr.ID, lend bool) {

@@ -100,8 +100,10 @@ func (l *Ledger) sendDemand(node yr.Node, c *Claim, attempts int) {
 		return
 	}
 	if p := l.peers.Connect(node); p.Greeted() {
+		options := placementOptions(c.Options)
+		options.ServesOthers = c.IsFirstOfWorkload()
 		p.Send(wire.Demand, 0, &wirepb.Demand{
-			Tenant: string(c.Tenant), Account: c.Account, Priority: int64(c.Priority), Queue: []byte(c.Queue), Options: placementOptions(c.Options),
+			Tenant: string(c.Tenant), Account: c.Account, Priority: int64(c.Priority), Queue: []byte(c.Queue), Options: options,
 		})
 	} else if attempts > 0 {
 		l.loop.After(loop.TickBusy, func() { l.sendDemand(node, c, attempts-1) })
@@ -136,7 +138,11 @@ func (l *Ledger) HandleDemand(p *peers.Peer, m *wirepb.Demand) {
 	m.Planned = k.planned
 	p.Send(wire.Demand, 0, m)
 	m.Granted = true
-	l.grantIfReady(k)
+	if c.IsFirstOfWorkload() && l.mayBorrow(&c) {
+		k.grant()
+	} else {
+		l.grantIfReady(k)
+	}
 }
 
 // grantIfReady informs a peer once no busy worker has to give way. That may be so from the start: workers with short

@@ -152,6 +152,8 @@ func (s *Session) joinDriver(id yr.ID, h *wirepb.Hello) error {
 	j.Config = jobs.ConfigOf(h) // after a restart, its workers may have reported a part of this first
 	j.AddDriver()
 	s.caller.Job = j
+	s.runsIn, _ = yr.ParseID(h.GetRunsIn())
+	s.caller.InWorker = !s.runsIn.IsZero()
 	if s.role == yr.RoleDriver && s.confinement == nil {
 		r.opt.Launcher.Warm(j.Tenant, j.Language, j.Interpreter, j.Env) // its first call need not wait for an interpreter
 	}
@@ -213,6 +215,9 @@ func (s *Session) leave() {
 	}
 	delete(r.sessions, s.ID().Prefix())
 	s.countInShare(-1)
+	if s.caller.InWorker {
+		s.setWaits(false)
+	}
 	children := s.childrenToEnd()
 	s.caller.Close()
 	r.calls.CallerGone(&s.caller)

@@ -18,6 +18,7 @@ import (
 
 // Session is the connection of a process or of a peer. It passes each frame to its owner.
 type Session struct {
+	runsIn  yr.ID // see waits.go; zero for all other sessions
 	r       *Router
 	caller  calls.Caller
 	role    yr.Role
@@ -119,6 +120,7 @@ func (s *Session) handle(f *frame) error {
 		if f.Type == wire.ResultType {
 			return yr.E("result", yr.FrameMalformed, "this session is not a worker")
 		}
+		s.setWaits(f.Type == wire.Blocked)
 	case wire.Taken:
 		r.calls.HandleTaken(&s.caller, f.id, f.number)
 	case wire.PutType:

@@ -13,6 +13,7 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/test/harness/known"
 )
 
 func TestWorkThatDoesNotFitRunsOnAnotherNode(t *testing.T) {

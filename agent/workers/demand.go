@@ -62,7 +62,7 @@ func (t *Table) NewDemand(r Requester) *Demand { return &Demand{table: t, reques
 // hot: once per call that finds all workers busy.
 func (d *Demand) Raise() {
 	wanted, caller := d.requester.WantsWorkers()
-	if caller != nil && caller.Worker == nil {
+	if caller != nil && caller.Worker == nil && !caller.InWorker {
 		caller = nil
 	}
 	if wanted > 0 && !d.backingOff && (!d.ticket.Queued() || d.nestedIn != caller) {

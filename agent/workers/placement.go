@@ -2,6 +2,7 @@ package workers
 
 import (
 	"slices"
+	"time"
 
 	"yr/agent/calls"
 	"yr/agent/groups"
@@ -92,7 +93,7 @@ func (t *Table) findNode(w *Worker, caller *calls.Caller) (yr.Node, error) {
 	switch {
 	case err == nil:
 	case !t.opt.Peers.Standalone() || yr.CodeOf(err) == yr.ResourceNotEnough:
-		if caller.Blocked() && len(w.Avoid) == 0 && t.allBlocked() && ledger.Overcommit(claim) { // deeply nested calls would deadlock
+		if caller.Blocked() && len(w.Avoid) == 0 && t.takeForAwaited(w) {
 			return t.loop.Node, nil
 		}
 		if !ledger.LeaderMayPlace(claim) { // otherwise only once the leader has found no node either
@@ -129,8 +130,34 @@ func (t *Table) acquirePlaced(w *Worker) error {
 	case yr.CodeOf(err) != yr.ResourceNotEnough, ledger.Cordoned(), ledger.AcceptOffers(&w.Claim):
 	case w.Options.GetOvercommit() && !t.atWorkerLimit() && ledger.Overcommit(&w.Claim):
 		return nil
+	case w.IsFirstOfWorkload() && !t.atWorkerLimit() && ledger.Borrow(&w.Claim):
+		return nil
 	}
 	return err
+}
+
+// takeForAwaited takes resources that are not free, for a worker whose caller waits. Otherwise waiting callers could keep
+// all resources for ever.
+func (t *Table) takeForAwaited(w *Worker) bool {
+	if t.allBlocked() {
+		return t.opt.Capacity.Overcommit(&w.Claim)
+	}
+	if p, ok := w.owner.(*pool); ok && p.runsAwaitedCall() {
+		return false
+	}
+	return !t.atWorkerLimit() && t.opt.Capacity.Borrow(&w.Claim)
+}
+
+// maxAwaitedTurn is how long an awaited call keeps its pool from borrowing. Its caller may be waiting for another call.
+const maxAwaitedTurn = 30 * time.Second
+
+// runsAwaitedCall reports whether a worker of the pool will get to its awaited calls one after another.
+func (p *pool) runsAwaitedCall() bool {
+	runsOne := func(w *Worker) bool {
+		c, _ := w.Current()
+		return c != nil && !w.Blocked() && c.Caller().Blocked() && w.load.Running(p.table.loop.Now()) < maxAwaitedTurn
+	}
+	return slices.ContainsFunc(p.starting, (*Worker).isLocal) || slices.ContainsFunc(p.workers, runsOne)
 }
 
 // allBlocked reports whether no worker will release resources until further work has run.

@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -156,10 +157,10 @@ func (w *Worker) tick() (urgent time.Duration) {
 	default:
 		w.setActivity(inactive)
 	}
-	switch {
-	case !w.Blocked():
-	case t.loop.Since(w.blockedAt) >= lendAfter:
-		t.opt.Capacity.LendCPU(&w.Claim)
+	switch since := cmp.Or(w.blockedAt, w.programWaitsAt); {
+	case since.IsZero():
+	case t.loop.Since(since) >= lendAfter:
+		t.opt.Capacity.LendWhileWaiting(&w.Claim, since)
 	default:
 		w.TickIn(0)
 		if t.contended() {

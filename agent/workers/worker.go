@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -140,6 +141,9 @@ type Worker struct {
 	abortBy     time.Time
 	retiring    bool // it takes no more calls, and is stopped when it has answered all
 
+	waitingPrograms int       // see ProgramWaits
+	programWaitsAt  time.Time // since when one of them waits, or zero
+
 	ending    string // why this node stops it
 	killAt    time.Time
 	endCode   yr.Code
@@ -265,6 +269,24 @@ func (w *Worker) unblock() {
 	w.load.Begins(w.table.loop.Now())
 	w.Changed()
 	w.table.opt.Capacity.ReclaimCPU(&w.Claim)
+}
+
+// ProgramWaits records that a program inside a worker of a tenant has begun or ceased to wait. The worker lends its
+// resources meanwhile. It returns false if this node has no such worker.
+func (t *Table) ProgramWaits(id yr.ID, tenant yr.Tenant, waits bool) bool {
+	w := t.workers[id]
+	if w == nil || w.Job.Tenant != tenant || w.Host() != nil {
+		return false
+	}
+	if waits {
+		w.waitingPrograms, w.programWaitsAt = w.waitingPrograms+1, cmp.Or(w.programWaitsAt, t.loop.Now())
+		t.wakeIfContended()
+	} else if w.waitingPrograms--; w.waitingPrograms == 0 {
+		w.programWaitsAt = time.Time{}
+		t.opt.Capacity.ReclaimCPU(&w.Claim)
+	}
+	w.Changed()
+	return true
 }
 
 // wakeIfContended has the next tick lend the CPU of a blocked worker without delay.

@@ -165,7 +165,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	}
 	o := &s.Options
 	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
-	o.Further, _ = ctx.Value(optionalKey{}).(bool)
+	o.Further, o.ServesOthers = ctx.Value(optionalKey{}).(bool) // only pools set it
 	options, err := o.Message()
 	if err != nil {
 		return r, err

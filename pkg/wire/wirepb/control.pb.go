@@ -112,6 +112,7 @@ type Hello struct {
 	SecretKey       []byte                 `protobuf:"bytes,28,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`
 	Edition         string                 `protobuf:"bytes,29,opt,name=edition,proto3" json:"edition,omitempty"`                               // of the program; the workers of its job get it in YR_EDITION
 	AmbientToken    string                 `protobuf:"bytes,30,opt,name=ambient_token,json=ambientToken,proto3" json:"ambient_token,omitempty"` // a tenant's token from the environment; it counts as `token` under the rule tenant-identity
+	RunsIn          string                 `protobuf:"bytes,31,opt,name=runs_in,json=runsIn,proto3" json:"runs_in,omitempty"`                   // of a submitted job's program: the ID of the job's worker. Such a driver sends BLOCKED and UNBLOCKED
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -359,6 +360,13 @@ func (x *Hello) GetEdition() string {
 func (x *Hello) GetAmbientToken() string {
 	if x != nil {
 		return x.AmbientToken
+	}
+	return ""
+}
+
+func (x *Hello) GetRunsIn() string {
+	if x != nil {
+		return x.RunsIn
 	}
 	return ""
 }
@@ -962,6 +970,7 @@ type Options struct {
 	Placement         string                 `protobuf:"bytes,100,opt,name=placement,proto3" json:"placement,omitempty"`                                                                                                                     // of an instance that was placed before it was made: it runs on this node or nowhere
 	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                                                                                                  // with placement: CPU and memory are taken although they are not free
 	Further           bool                   `protobuf:"varint,102,opt,name=further,proto3" json:"further,omitempty"`                                                                                                                        // with placement: others of its kind are at work, so it takes only room that has long been idle
+	ServesOthers      bool                   `protobuf:"varint,104,opt,name=serves_others,json=servesOthers,proto3" json:"serves_others,omitempty"`                                                                                          // with placement: others may wait for it, so waiting workers lend it their resources
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1335,6 +1344,13 @@ func (x *Options) GetOvercommit() bool {
 func (x *Options) GetFurther() bool {
 	if x != nil {
 		return x.Further
+	}
+	return false
+}
+
+func (x *Options) GetServesOthers() bool {
+	if x != nil {
+		return x.ServesOthers
 	}
 	return false
 }
@@ -6591,7 +6607,7 @@ var File_pkg_wire_control_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/control.proto\x12\ayr.wire\"\x81\b\n" +
+	"\x16pkg/wire/control.proto\x12\ayr.wire\"\x9a\b\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\rR\x04role\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1a\n" +
@@ -6632,7 +6648,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
 	"secret_key\x18\x1c \x01(\fR\tsecretKey\x12\x18\n" +
 	"\aedition\x18\x1d \x01(\tR\aedition\x12#\n" +
-	"\rambient_token\x18\x1e \x01(\tR\fambientToken\x1a:\n" +
+	"\rambient_token\x18\x1e \x01(\tR\fambientToken\x12\x17\n" +
+	"\aruns_in\x18\x1f \x01(\tR\x06runsIn\x1a:\n" +
 	"\fEnvVarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x01\n" +
@@ -6704,7 +6721,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\adevices\x18\x11 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x12;\n" +
 	"\x0ebundle_devices\x18\x12 \x03(\v2\x14.yr.wire.DeviceShareR\rbundleDevices\x12\x1a\n" +
 	"\bpriority\x18\x13 \x01(\x03R\bpriority\x12\x1c\n" +
-	"\tsignature\x18x \x01(\tR\tsignature\"\xa7\x11\n" +
+	"\tsignature\x18x \x01(\tR\tsignature\"\xcc\x11\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -6762,7 +6779,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
 	"overcommit\x18e \x01(\bR\n" +
 	"overcommit\x12\x18\n" +
-	"\afurther\x18f \x01(\bR\afurther\x1aB\n" +
+	"\afurther\x18f \x01(\bR\afurther\x12#\n" +
+	"\rserves_others\x18h \x01(\bR\fservesOthers\x1aB\n" +
 	"\x14CustomResourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a:\n" +

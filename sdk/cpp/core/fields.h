@@ -12,7 +12,7 @@ namespace Hello { enum { kRole = 1, kPrefix = 2, kLanguage = 3, kLanguageVersion
     kTenant = 7, kJob = 8, kToken = 9, kResumeToken = 10, kWorkerId = 11, kInterpreter = 12, kCodePaths = 13,
     kWorkingDir = 14, kNamespace = 15, kRecycleMs = 16, kMaxWorkers = 17, kCommand = 18, kHasProgressPage = 19,
     kWorker = 20, kEnvVars = 21, kLeases = 22, kEvicts = 23, kFunction = 24, kRuntimeEnv = 25, kApart = 26,
-    kAccessKey = 27, kSecretKey = 28, kEdition = 29, kAmbientToken = 30, kPriority = 110 }; }
+    kAccessKey = 27, kSecretKey = 28, kEdition = 29, kAmbientToken = 30, kRunsIn = 31, kPriority = 110 }; }
 namespace Welcome { enum { kVersion = 1, kJob = 2, kNode = 3, kNodeIp = 4, kResumeToken = 5, kCredit = 6,
     kInlinePutBudget = 7, kInlinePutMax = 8, kInlineResultMax = 9, kServerVersion = 10, kResumed = 11, kLogDir = 12,
     kAssignment = 13, kStoreCapacity = 14, kPrefix = 15, kChecksKeys = 16, kTls = 17, kMemoryOnly = 18,
@@ -29,8 +29,9 @@ namespace Options { enum { kName = 1, kNamespace = 2, kCpu = 3, kMemory = 4, kCu
     kAffinities = 23, kPreferredInOrder = 24, kRequiredInOrder = 25, kPreferredOrFail = 26, kResourceGroup = 27,
     kBundle = 28, kGroup = 29, kPreemptible = 30, kPorts = 31, kFunction = 32, kCodePaths = 33,
     kRecoverTimeoutMs = 34, kLanguage = 35, kHandler = 36, kRuntime = 37, kPlacement = 100, kOvercommit = 101,
-    kFurther = 102, kAccount = 110, kSelectiveRetries = 160, kRetryExceptions = 161, kConcurrencyGroups = 162,
-    kMethodGroups = 163, kHandleObject = 190, kEndWithHandles = 191, kMethodAttempts = 192, kWaitForNode = 193 }; }
+    kFurther = 102, kServesOthers = 104, kAccount = 110, kSelectiveRetries = 160, kRetryExceptions = 161,
+    kConcurrencyGroups = 162, kMethodGroups = 163, kHandleObject = 190, kEndWithHandles = 191,
+    kMethodAttempts = 192, kWaitForNode = 193 }; }
 namespace DeviceShare { enum { kType = 1, kModel = 2, kId = 3, kThousandths = 4 }; }
 namespace WorkerAssignment { enum { kJob = 1, kTenant = 2, kInstanceId = 3, kConcurrency = 4, kNamespace = 5,
     kCreate = 6, kNode = 7, kCodePaths = 8, kPool = 9, kOptions = 10, kHirer = 11, kHire = 12, kHirerTag = 13,

@@ -10,6 +10,7 @@
 #include "core/config.h"
 #include "core/edition.h"
 #include "core/fields.h"
+#include "core/job_waits.h"
 #include "core/json.h"
 #include "core/node.h"
 #include "core/warn.h"
@@ -147,6 +148,7 @@ std::string Session::Hello() {
     }
     for (const std::string &path : config.code_paths) hello.Item(F::kCodePaths, path);
     for (const auto &[name, value] : config.env) hello.Entry(F::kEnvVars, name, value);
+    if (!worker_) hello.Text(F::kRunsIn, JobWorker());
     memory_->DescribeLeases(hello);
     if (worker_) hello.Int(F::kHasProgressPage, true);
     if (worker_ && epoch_) hello.Item(F::kWorker, worker_->Rejoin());

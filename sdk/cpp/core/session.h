@@ -95,7 +95,7 @@ private:
     bool completed_ = false;
 };
 
-// Scopes a long wait, during which a worker lends its CPU share and its queue to others. Made and destroyed locked.
+// Scopes a long wait, during which a worker or a job lends its reservation to others. Made and destroyed locked.
 class Blocked {
 public:
     explicit Blocked(Session &session);
@@ -103,7 +103,9 @@ public:
     ~Blocked();
 
 private:
-    Worker *worker_;
+    void Count(int change);
+
+    Session &session_;
 };
 
 // Session::Enter for a thread that points into the tables of objects or instances while it waits. Closing frees them

@@ -5,6 +5,7 @@
 #include <numeric>
 
 #include "core/fields.h"
+#include "core/job_waits.h"
 #include "core/json.h"
 #include "core/unread.h"
 
@@ -21,12 +22,16 @@ constexpr size_t kSpareBytes = 8 << 10;  // a task with larger buffers is not us
 
 }  // namespace
 
-Blocked::Blocked(Session &session) : worker_(session.worker()) {
-    if (worker_) worker_->Waiting(1);
-}
+Blocked::Blocked(Session &session) : session_(session) { Count(1); }
 
-Blocked::~Blocked() {
-    if (worker_) worker_->Waiting(-1);
+Blocked::~Blocked() { Count(-1); }
+
+void Blocked::Count(int change) {
+    if (Worker *worker = session_.worker()) {
+        worker->Waiting(change);
+    } else {
+        session_.Get<JobWaits>().Waiting(change);
+    }
 }
 
 ProgressPage::ProgressPage() : fd_(MemoryFile("yr-progress")) {

@@ -126,6 +126,8 @@ type Client struct {
 	worker  *worker // nil in a driver
 	own     ownCode
 
+	jobWaits *jobWaits // nil unless this is the program of a submitted job
+
 	failsFast bool        // Options.FailIfUnreachable
 	inDaemon  bool        // Options.Node is set, so its values are arguments of work that the cluster has accepted
 	code      []code.Part // the uploads of a program
@@ -169,6 +171,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	hello.Edition = o.Edition
 	node := o.Node
 	if node == nil {
+		hello.RunsIn = jobWorker()
 		if err := session.ChooseEdition(hello, o.Edition); err != nil {
 			return nil, err
 		}
@@ -180,6 +183,10 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	}
 	c := newClient(session.Options{Node: node, Hello: hello})
 	c.inDaemon = o.Node != nil
+	if hello.GetRunsIn() != "" {
+		c.jobWaits = &jobWaits{session: c.session}
+		c.session.Joined(c.jobWaits.joined)
+	}
 	c.failsFast, c.own.program = o.FailIfUnreachable, hello.GetEnvVars()[programVariable]
 	if o.Node == nil {
 		c.reader.ReadsPickles, c.reader.OnLoss = true, c.session.CheckLoss

@@ -51,8 +51,8 @@ func (k *Class) Create(ctx context.Context, args ...any) (*Instance, error) {
 	if err := k.begin(ctx, m, args); err != nil {
 		return nil, core.Wrap("create "+m.name, core.CodeOf(err), err)
 	}
-	k.c.worker.countWaiting(1)
-	defer k.c.worker.countWaiting(-1)
+	k.c.countWaiting(1)
+	defer k.c.countWaiting(-1)
 	select {
 	case <-m.ready:
 	case <-ctx.Done():

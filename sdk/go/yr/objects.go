@@ -316,8 +316,8 @@ func (c *Client) awaitEither(ctx context.Context, first, second chan struct{}) e
 	if isClosed(first) {
 		return nil
 	}
-	c.worker.countWaiting(1)
-	defer c.worker.countWaiting(-1)
+	c.countWaiting(1)
+	defer c.countWaiting(-1)
 	select {
 	case <-first:
 	case <-second:

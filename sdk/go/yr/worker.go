@@ -272,11 +272,8 @@ func (w *worker) trimResults() {
 	}
 }
 
-// countWaiting is called with 1 and -1 around a wait for other calls. A driver has a nil worker.
+// countWaiting is called with 1 and -1 around a wait for other calls.
 func (w *worker) countWaiting(change int) {
-	if w == nil {
-		return
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.waiting += change

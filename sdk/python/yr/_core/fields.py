@@ -18,7 +18,7 @@ HELLO: dict[int, Any] = {1: ("role", "u"), 2: ("prefix", "s"), 3: ("language", "
     18: ("command", "s"), 19: ("has_progress_page", "b"), 20: ("worker", WORKER_STATE), 21: ("env_vars", ("map", "s")),
     22: ("leases", [LEASE]), 23: ("evicts", "b"), 24: ("function", "s"), 25: ("runtime_env", "s"), 26: ("apart", "b"),
     27: ("access_key", "s"), 28: ("secret_key", "y"), 29: ("edition", "s"), 30: ("ambient_token", "s"),
-    110: ("priority", "i")}
+    31: ("runs_in", "s"), 110: ("priority", "i")}
 WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"), 4: ("node_ip", "s"),
     5: ("resume_token", "s"), 6: ("credit", "u"), 7: ("inline_put_budget", "u"), 8: ("inline_put_max", "u"),
     9: ("inline_result_max", "u"), 10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"),
@@ -41,7 +41,7 @@ OPTIONS: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("cpu", "
     29: ("group", "s"), 30: ("preemptible", "b"), 31: ("ports", [PORT]), 32: ("function", "s"),
     33: ("code_paths", ["s"]), 34: ("recover_timeout_ms", "i"), 35: ("language", "s"), 36: ("handler", "s"),
     37: ("runtime", "s"), 100: ("placement", "s"), 101: ("overcommit", "b"), 102: ("further", "b"),
-    110: ("account", "s"), 160: ("selective_retries", "b"), 161: ("retry_exceptions", "y"),
+    104: ("serves_others", "b"), 110: ("account", "s"), 160: ("selective_retries", "b"), 161: ("retry_exceptions", "y"),
     162: ("concurrency_groups", ("map", "u")), 163: ("method_groups", ("map", "s")), 190: ("handle_object", "y"),
     191: ("end_with_handles", "b"), 192: ("method_attempts", "u"), 193: ("wait_for_node", "b")}
 DEVICE_SHARE: dict[int, Any] = {1: ("type", "s"), 2: ("model", "s"), 3: ("id", "i"), 4: ("thousandths", "i")}

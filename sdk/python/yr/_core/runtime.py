@@ -26,6 +26,7 @@ from .function_table import Definitions
 from .groups import Groups
 from .ids import Sequence, new_prefix
 from .inbox import Inbox
+from .job_waits import JobWaits, job_worker
 from .instances import Instances
 from .items import Items
 from .keys import Keys
@@ -142,10 +143,15 @@ class Runtime(Requests):
             "edition": "" if _edition.current() == _edition.OLDEST else _edition.current(),
             "evicts": True,
             "apart": not isinstance(where, str),
+            "runs_in": job_worker() if role == ROLE_DRIVER else "",
         }
         session = Session(where, hello, progress_fd) if isinstance(where, str) else _remote_session(where, hello)
         runtime = cls(session, role, sequence)
         runtime._memory.patience = patience
+        if hello["runs_in"]:
+            waits = JobWaits(session.out)
+            runtime.blocking, runtime.in_job = waits.blocking, True
+            runtime._inbox.say_also.append(waits.say_again)
         session.objects.dropped.clear()  # what is left of the round before
         session.objects.unviewed.clear()
         try:

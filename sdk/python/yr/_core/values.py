@@ -53,7 +53,8 @@ class Values:
 
     def __init__(self, session: Session, sequence: Sequence) -> None:
         self.session = session
-        self.blocking: Callable[[], Any] | None = None  # workers: a context around every wait
+        self.blocking: Callable[[], Any] | None = None  # workers and jobs: a context around every wait
+        self.in_job = False  # it is the program of a submitted job
         self.awaiting: Callable[[Any, int], Any] = lambda job, change: None  # workers: around every await
         self._sequence = sequence
         self._prefix = sequence.prefix
@@ -260,7 +261,7 @@ class Values:
             session.flush()
             with self.blocked():
                 ready = session.wait(lambda: last.may_have(num), min(deadline, time.monotonic() + SILENCE))
-            if not ready and self.blocking is None and not session.dead and time.monotonic() < deadline:
+            if not ready and self._explains_waits() and not session.dead and time.monotonic() < deadline:
                 self._explain(next(iter(last.pending)))
         return last.take_ready(num)
 
@@ -311,9 +312,10 @@ class Values:
         session = self.session
         session.flush()
         soon = (began or time.monotonic()) + SILENCE
-        if self.blocking is None and soon < deadline:  # a program, in front of which somebody may sit
-            if session.wait(done, soon, tuple(pending), missing):
-                return
+        if self._explains_waits() and soon < deadline:
+            with self.blocked():
+                if session.wait(done, soon, tuple(pending), missing):
+                    return
             if not done() and not session.dead:
                 self._explain(pending[0])
         else:
@@ -324,6 +326,10 @@ class Values:
             session.wait(done, deadline, tuple(pending), missing)
         if session.dead and not done():
             raise self._ended(session.dead, "failed to get object")
+
+    def _explains_waits(self) -> bool:
+        """Say whether this is a program, whose output somebody may be reading."""
+        return self.blocking is None or self.in_job
 
     def _settle_or_raise(self, ids: list[bytes], deadline: float, began: float) -> None:
         """Wait for all objects, but look for a failure at intervals, so that results need not wake this thread."""
