@@ -254,7 +254,7 @@ def long_steps() -> list[Step]:
     return [
         faults.with_last_release(),
         go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus)", "timeout=30m", variant="long"),
-        go_test("trees-known", ["test/mixed"], "run=^TestTreesOfKnownFaults$", "parallel=4", variant="long"),
+        go_test("trees-known", ["test/mixed"], "run=^TestTreesOf(Known|Fixed)Faults$", "parallel=4", variant="long"),
         python.with_last_release(),
         nixl.needing(*SDKS, *setup("nixl"), "make -C test devices nixl").with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),

@@ -14,7 +14,7 @@ import (
 
 // withBlocks returns a node with 64 MiB of memory, and the keys of 100 MiB of values, the oldest first.
 func withBlocks(t *testing.T) (n *node, a *keyClient, names []string) {
-	n = newNode(t, cores(1), withDisk(128*mib))
+	n = newNode(t, cores(1), withDisk(256*mib))
 	a = n.keyClient()
 	for i := range 50 {
 		names = append(names, fmt.Sprint("k", i))
@@ -57,17 +57,27 @@ func TestLargeBatchesTakeTurnsAndEndWithTheirCallers(t *testing.T) {
 	})
 }
 
-func TestABatchThatFindsNoRoomGivesWayToOtherReads(t *testing.T) {
+func TestABatchThatFindsNoMemoryIsReadIntoFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, names := withBlocks(t) // the writer keeps its slabs, as above
-		for file, err := n.store.NewFile("", mib); err == nil; file, err = n.store.NewFile("", mib) {
-			defer file.Close() // the disk has no room for a file either
-		}
 		greedy, other := n.keyClient(), n.keyClient()
+		batch := greedy.ask(0, names[:24]...)
+		other.readsLarge(names[25], a.contents[names[25]], 2*mib)
+		require.Zero(t, greedy.answered(batch).Code)
+		require.Positive(t, filesOf(n))
+	})
+}
+
+func TestABatchThatFindsNoRoomOnAFullDiskIsRefusedEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _, names := withBlocks(t)
+		for file, err := n.store.NewFile("", 4*mib); err == nil; file, err = n.store.NewFile("", 4*mib) {
+			defer file.Close()
+		}
+		greedy := n.keyClient()
 		batch := greedy.ask(0, names[:24]...)
 		time.Sleep(5 * time.Second)
 		require.Positive(t, n.router.Counters()["restored_bytes_total"])
-		other.readsLarge(names[25], a.contents[names[25]], 2*mib)
 		require.Equal(t, yr.StoreFull, greedy.answered(batch).Code)
 		require.Zero(t, n.router.Counters()["restore_errors_total"], "no value has waited until its timeout")
 	})

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -195,6 +196,20 @@ func TestOneTree(t *testing.T) {
 	prepareTrees(t)
 	if f, _ := failureOf(t, "program", readTree(t, os.Getenv("YR_TREE"))); f != nil {
 		t.Errorf("%v\nfaults: %v", f.Violation, f.faults)
+	}
+}
+
+func TestTreesOfFixedFaults(t *testing.T) {
+	prepareTrees(t)
+	files, err := filepath.Glob("fixed/*.json")
+	require.NoError(t, err)
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".json"), func(t *testing.T) {
+			t.Parallel()
+			if f, _ := failureOf(t, "program", readTree(t, file)); f != nil {
+				t.Errorf("%v\nfaults: %v", f.Violation, f.faults)
+			}
+		})
 	}
 }
 

@@ -122,9 +122,7 @@ func (c *Checker) started(e Entry) *Violation {
 	_, inside := c.program.At(e.Path)
 	hasKey := w.Kind == Actor && slices.ContainsFunc(inside, func(w *Work) bool { return w.Kind == Task })
 	mayRepeat := c.Disrupted && (w.Retries > 0 || w.Kind == Task || hasKey)
-	// A call with retries is also repeated when its result or an earlier stage finds no room.
-	spendsRetries := w.Kind == Call && c.mayRefuse(e.Path) && c.starts[e.Path] <= 1+w.Retries
-	if c.starts[e.Path] > plan.mostStarts && !mayRepeat && !spendsRetries {
+	if c.starts[e.Path] > plan.mostStarts && !mayRepeat {
 		return violation(Repeat, e, "it has started %d times, and may start %d times", c.starts[e.Path], plan.mostStarts)
 	}
 	return nil
@@ -171,11 +169,10 @@ func (c *Checker) isAbandoned(path Path) bool {
 	return slices.ContainsFunc(c.abandoned, func(work Path) bool { return path == work || strings.HasPrefix(string(path), string(work)+"#") })
 }
 
-// mayBeRefused reports whether an operation may find no room. A node that has accepted data must be able to read it,
-// for which it has a quarter more than its store (docs/limits.md).
+// mayBeRefused reports whether an operation may find no room. A node that has accepted data must be able to read it.
 func (c *Checker) mayBeRefused(e Entry) bool {
 	if s, _ := c.program.At(e.Path); e.Operation == "read" && s.Hold != nil {
-		return c.program.Fills() && stored(s.Hold.Size).Store > c.Node.Store/8
+		return false
 	}
 	return c.mayRefuse(e.Path)
 }

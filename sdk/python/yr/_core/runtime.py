@@ -26,9 +26,9 @@ from .function_table import Definitions
 from .groups import Groups
 from .ids import Sequence, new_prefix
 from .inbox import Inbox
-from .job_waits import JobWaits, job_worker
 from .instances import Instances
 from .items import Items
+from .job_waits import JobWaits, job_worker
 from .keys import Keys
 from .measures import Measures
 from .requests import Requests
