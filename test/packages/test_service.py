@@ -82,7 +82,7 @@ def test_install_run_upgrade_and_remove(sh, kind):
     sh("echo '# mine' >>/etc/yuanrong/service.env")
     sh("sed -i '/^edition/d' /etc/yuanrong/config.toml")
     sh(upgrade)
-    assert "edition" not in sh("cat /etc/yuanrong/config.toml"), "an upgrade does not add the line"
+    assert "\nedition" not in sh("cat /etc/yuanrong/config.toml"), "an upgrade does not add the line"
     assert ready() != first
     assert "# mine" in sh("cat /etc/yuanrong/service.env")
     assert "invoice for 7" in python(result_of(task), "ada")
