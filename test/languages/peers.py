@@ -42,12 +42,12 @@ def services():
 
 
 class PeerNode(Node):
-    def __init__(self, prefix, *options):
+    def __init__(self, prefix, *options, cpu=32000):
         home = str(Path.home())  # Maven keeps its libraries there
         super().__init__(prefix, HOME=home, YR_CPP_SDK=str(CPP_SDK), YR_JAVA_RUNTIME=str(CLASS_PATH))
         self.cwd = prefix
         (prefix / "services.yaml").write_text(json.dumps(services(), default=str))
-        self.start("-p", prefix / "services.yaml", *options, cpu=32000, memory=32000)
+        self.start("-p", prefix / "services.yaml", *options, cpu=cpu, memory=32000)
         self.env["YR_SERVER_ADDRESS"] = self.bus
 
     def invoke(self, name, event, headers=(), route="invocations"):
