@@ -10,6 +10,7 @@ import (
 	"yr/pkg/quota"
 	"yr/pkg/share"
 	"yr/pkg/yr"
+	"yr/test/harness/known"
 )
 
 // withSpillDisk gives a store a disk, of which each tenant but the default one may use a half.
@@ -62,6 +63,27 @@ func TestAFileCountsAgainstTheDiskAndNotAgainstMemory(t *testing.T) {
 	used, _ := meter.Use("shop")
 	require.Zero(t, used)
 	require.Zero(t, d.Stats().Used)
+}
+
+func TestAnIsolatedTenantGetsNoFileToWrite(t *testing.T) {
+	x := open(t, Options{Capacity: mib, Private: true})
+	d, _ := withSpillDisk(t, x.Store, 32*mib)
+	file, err := x.NewFile("shop", mib)
+	require.NoError(t, err)
+	_, err = x.LeaseFile(file, alice)
+	code(t, yr.Unauthorized, err)
+	require.Zero(t, d.Stats().Used)
+	leaseFile(t, x.Store, yr.DefaultTenant, mib)
+}
+
+func TestALesseeCannotTruncateAFile(t *testing.T) {
+	x := open(t, Options{Capacity: mib})
+	withSpillDisk(t, x.Store, 32*mib)
+	l := leaseFile(t, x.Store, "shop", mib)
+	writable, err := x.File(l.Segment, l.Generation, true, alice)
+	require.NoError(t, err)
+	defer writable.Close()
+	known.Fault(t, "file-slab-can-be-truncated", func(t require.TestingT) { require.Error(t, writable.Truncate(0)) })
 }
 
 func TestSmallBlobsOfTheDaemonShareAFile(t *testing.T) {
