@@ -30,12 +30,18 @@ class Setting(NamedTuple):
 
 KEYS_MODE = "A corrected needless refusal: a call without a write mode takes the key's."
 UPDATE_WITHOUT_MODE = Difference("test_state::test_an_update_cannot_change_the_write_mode", "DID NOT RAISE", KEYS_MODE)
+SDK_POLLS = Difference(
+    "test_buffers::test_a_full_node_says_so_within_the_time_of_a_request",
+    "clock.now",
+    "It replaces the private clock with which the SDK polled for memory. The node now keeps that time.",
+)
 
 # By release and suite.
 DIFFERENCES: dict[tuple[str, str], list[Difference]] = {
-    ("0.4.0", "data"): [UPDATE_WITHOUT_MODE],
+    ("0.4.0", "data"): [UPDATE_WITHOUT_MODE, SDK_POLLS],
     ("0.5.0", "data"): [
         UPDATE_WITHOUT_MODE,
+        SDK_POLLS,
         Difference("test_promises::test_both_interfaces_write_each_promise_at_any_size", "DID NOT RAISE", KEYS_MODE),
     ],
     ("0.5.0", "tasks"): [

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import gc
 import pickle
-import threading
-import time
 
 import pytest
 from node import TEMPORARY, Node
-from yr._core import shm
+from yr._core import control
 from yr.datasystem import KVClient, ObjectClient
 from yr.datasystem.util import Context
 
@@ -125,31 +123,24 @@ def little(tmp_path):
         yield host, int(port)
 
 
-class SteppingClock:
-    """Virtual time that advances by a quarter of a second whenever the main thread reads it."""
-
-    now = 10.0
-    sleep = staticmethod(time.sleep)
-
-    def monotonic(self):
-        if threading.current_thread() is threading.main_thread():
-            self.now += 0.25
-        return self.now
-
-
 def test_a_full_node_says_so_within_the_time_of_a_request(little, name, monkeypatch):
-    clock = SteppingClock()
-    monkeypatch.setattr(shm, "time", clock)
-    monkeypatch.setattr(shm, "FULL_PATIENCE", 3600)
-    client = KVClient(*little, req_timeout_ms=20_000)
+    waits, encode = [], control.encode
+
+    def note_wait(fields, message):
+        if fields is control.LEASE_REQUEST:
+            waits.append(message["wait_ms"] + message["waited_ms"])
+        return encode(fields, message)
+
+    monkeypatch.setattr(control, "encode", note_wait)
+    client = KVClient(*little, req_timeout_ms=3000)
     client.init()
     keys = []
     with pytest.raises(RuntimeError, match="Out of memory"):
         while len(keys) < 100:
-            key, began = name(), clock.now
+            key = name()
             client.set(key, bytes(1 << 20))
             keys.append(key)
-    assert 20 < clock.now - began < 25
+    assert min(waits) == pytest.approx(3000, abs=1), "the node's queue gets the time of the request"
     assert len(keys) > 30
     assert client.exist(keys) == [True] * len(keys)
     client.delete(keys)
