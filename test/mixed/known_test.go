@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,8 +19,6 @@ import (
 type knownFault struct {
 	name    string
 	matches func(f failure) bool
-	// needsShortage says that the fault is one of too little room, so the program must pass on an ample cluster.
-	needsShortage bool
 }
 
 // A failure is a program with its violation.
@@ -44,19 +41,14 @@ var knownFaults = []knownFault{
 	}},
 }
 
-// recognize returns the known fault that a failure matches, if any.
-func recognize(f failure) (knownFault, bool) {
-	at := slices.IndexFunc(knownFaults, func(k knownFault) bool { return k.matches(f) })
-	if at < 0 {
-		return knownFault{}, false
+// recognize returns the name of the known fault that a failure matches, or nothing.
+func recognize(f failure) string {
+	for _, fault := range knownFaults {
+		if fault.matches(f) {
+			return fault.name
+		}
 	}
-	return knownFaults[at], true
-}
-
-// isStarved reports whether work has found no worker: it hangs, or its wait has a limit.
-func (f failure) isStarved() bool {
-	isShort := f.Cluster.CPU != tree.Ample || f.Cluster.Memory != tree.Ample
-	return isShort && (f.Symptom == tree.Hang || f.Symptom == tree.Error && strings.Contains(f.Text, "Not Enough"))
+	return ""
 }
 
 func (f failure) hasWork(matches func(w *tree.Work, inside []*tree.Work) bool) bool {
@@ -89,8 +81,8 @@ func TestNoKnownFaultHidesAWrongResultOrABrokenDaemonInARunWithoutFaults(t *test
 	for _, fault := range knownFaults {
 		p := readTree(t, filepath.Join("known", fault.name+".json"))
 		for _, symptom := range []tree.Symptom{tree.Wrong, tree.Broken} {
-			_, isKnown := recognize(failure{Program: p, Violation: tree.Violation{Symptom: symptom}})
-			require.False(t, isKnown, "%s in the program of %s", symptom, fault.name)
+			name := recognize(failure{Program: p, Violation: tree.Violation{Symptom: symptom}})
+			require.Empty(t, name, "%s in the program of %s", symptom, fault.name)
 		}
 	}
 }

@@ -104,34 +104,12 @@ func failureOf(t *testing.T, name string, p tree.Program) (f *failure, hadFaults
 	return &failure{p, *result.violation, result.faults}, hadFaults
 }
 
-// nameOf returns the name of the known fault that explains a failure, or nothing.
-func nameOf(t *testing.T, name string, f failure) string {
-	fault, isKnown := recognize(f)
-	if !isKnown || !fault.needsShortage {
-		return fault.name
-	}
-	ample := f.Clone()
-	ample.Cluster.CPU, ample.Cluster.Memory, ample.Cluster.Store = tree.Ample, tree.Ample, tree.Ample
-	if ample.Cluster == f.Cluster {
-		return ""
-	}
-	if f.Fills() { // No store is ample for it.
-		return fault.name
-	}
-	if result := runTree(t, name+"-ample", ample, len(f.faults) > 0); result.violation != nil {
-		if other, isKnown := recognize(failure{ample, *result.violation, result.faults}); !isKnown || other.needsShortage {
-			return ""
-		}
-	}
-	return fault.name
-}
-
 func (s *search) try(number uint64) {
 	name := fmt.Sprint("program=", number)
 	f, hadFaults := failureOf(s.t, name, tree.Draw(s.first+number))
 	var fault string
 	if f != nil {
-		fault = nameOf(s.t, name, *f)
+		fault = recognize(*f)
 		s.t.Logf("program %d fails (%s): %v\n%v\nfaults: %v", number, cmp.Or(fault, "unknown"), f.Violation, f.Program, f.faults)
 	}
 	s.mu.Lock()
@@ -180,7 +158,7 @@ func shrink(t *testing.T, seed uint64, f failure, limit time.Duration, fault str
 			return false
 		}
 		smaller := failure{p, *result.violation, result.faults}
-		if nameOf(t, fmt.Sprint("shrink-", seed), smaller) != fault {
+		if recognize(smaller) != fault {
 			return false
 		}
 		f = smaller
