@@ -5,7 +5,6 @@ package store
 // the capacity, and they are destroyed with their last blob.
 
 import (
-	"cmp"
 	"errors"
 	"os"
 
@@ -66,17 +65,12 @@ func (f *File) Close() {
 }
 
 // LeaseFile is Lease of a file. A file cannot be sealed, so its lessee could truncate it under the mappings of others.
-// A private store therefore leases files only to the default tenant.
 func (s *Store) LeaseFile(f *File, id yr.ID) (Lease, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		f.Close()
 		return Lease{}, yr.E("lease", yr.Finalized, "the store is closed")
-	}
-	if s.opt.Private && cmp.Or(f.g.tenant, yr.DefaultTenant) != yr.DefaultTenant {
-		f.Close()
-		return Lease{}, yr.E("lease", yr.Unauthorized, "isolated tenants get no files")
 	}
 	s.addFile(f, s.holder(id))
 	return f.g.lease(), nil

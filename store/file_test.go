@@ -65,17 +65,6 @@ func TestAFileCountsAgainstTheDiskAndNotAgainstMemory(t *testing.T) {
 	require.Zero(t, d.Stats().Used)
 }
 
-func TestAnIsolatedTenantGetsNoFileToWrite(t *testing.T) {
-	x := open(t, Options{Capacity: mib, Private: true})
-	d, _ := withSpillDisk(t, x.Store, 32*mib)
-	file, err := x.NewFile("shop", mib)
-	require.NoError(t, err)
-	_, err = x.LeaseFile(file, alice)
-	code(t, yr.Unauthorized, err)
-	require.Zero(t, d.Stats().Used)
-	leaseFile(t, x.Store, yr.DefaultTenant, mib)
-}
-
 func TestALesseeCannotTruncateAFile(t *testing.T) {
 	x := open(t, Options{Capacity: mib})
 	withSpillDisk(t, x.Store, 32*mib)

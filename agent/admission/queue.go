@@ -33,7 +33,7 @@ type Requester interface {
 	Take() error
 	// TakeReserve is like Take, but may exceed the capacity. It is called only for reads.
 	TakeReserve() error
-	// TakeFile takes space in a file on the disk. It calls done in a later turn.
+	// TakeFile takes space in a file on the disk. It calls done now or in a later turn.
 	TakeFile(done func(err error))
 	// MakeRoom starts to free memory after an error of Take.
 	MakeRoom(shortage error)

@@ -137,6 +137,10 @@ func (l *leaseRequest) MakeRoom(shortage error) { l.client.table.FreeAfter(short
 
 func (l *leaseRequest) TakeFile(done func(error)) {
 	t := l.client.table
+	if l.client.Contained { // it could truncate the file, which would crash the daemon as a reader
+		done(yr.E("lease", yr.Unauthorized, "containers get no files"))
+		return
+	}
 	t.takeFile(&l.Request, func(file *store.File) error {
 		if l.client.ended {
 			file.Close()
@@ -148,7 +152,8 @@ func (l *leaseRequest) TakeFile(done func(error)) {
 
 func (l *leaseRequest) Refuse(err error) {
 	t := l.client.table
-	l.respond(&wirepb.Lease{Status: wire.StatusOf(t.explain(&l.Request, err)), Size: t.Capacity(), Spilling: t.spill.Busy(), Final: !l.isPoll})
+	status := wire.StatusOf(t.explain(&l.Request, err))
+	l.respond(&wirepb.Lease{Status: status, Size: t.Capacity(), Spilling: t.spill.Busy(), Final: !l.isPoll})
 }
 
 // spaceRequest is a request for a blob that the daemon writes itself.

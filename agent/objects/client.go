@@ -18,12 +18,13 @@ var errClientClosed = errors.New("the session has ended")
 
 // ClientOptions describe a process.
 type ClientOptions struct {
-	ID       yr.ID
-	Job      yr.Job
-	Tenant   yr.Tenant
-	Evicts   bool // it answers EVICT, and knows that a value may be outside this node's memory
-	Remote   bool // it runs on another machine, and maps no shared memory
-	Resuming bool // it has not yet announced all that it held before the daemon's restart
+	ID        yr.ID
+	Job       yr.Job
+	Tenant    yr.Tenant
+	Evicts    bool // it answers EVICT, and knows that a value may be outside this node's memory
+	Remote    bool // it runs on another machine, and maps no shared memory
+	Contained bool // it runs in a container
+	Resuming  bool // it has not yet announced all that it held before the daemon's restart
 }
 
 // Client is a process or a peer that holds references to objects of this node.

@@ -118,7 +118,9 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	if r.opt.Prefixes != nil {
 		r.opt.Prefixes.Record(prefix, j.Tenant)
 	}
-	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{ID: id, Job: j.ID, Tenant: j.Tenant, Evicts: h.GetEvicts(), Remote: h.GetApart(), Resuming: resumed})
+	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{
+		ID: id, Job: j.ID, Tenant: j.Tenant, Evicts: h.GetEvicts(), Remote: h.GetApart(), Contained: p.Confinement != nil, Resuming: resumed,
+	})
 	s.caller.Client, s.caller.Internal, s.caller.InstanceEnded = client, p.Conn.IsWithin(), s.instanceEnded
 	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client)
 	r.sessions[prefix] = s
