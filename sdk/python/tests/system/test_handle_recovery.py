@@ -61,3 +61,23 @@ def test_work_waits_for_a_node_that_joins_later(node, tmp_path):  # noqa: F811
 
     with Node(tmp_path / "second").start("--resource=rare=2", "--shared-memory=64", cpu=2000, join=started):
         assert yr.get([reader.run.invoke(lambda self: yr.get(self.call)), call], TIMEOUT) == [1, 2]
+
+
+def test_an_instance_that_waits_for_resources_keeps_a_large_argument_through_a_crash(node):  # noqa: F811
+    started, large = node(), b"x" * 300_000
+    waiting = cell(large, wait_for_node=True, custom_resources={"rare": 1}, schedule_timeout_ms=-1)
+    assert read(cell(1)) == 1  # The daemon has read the release of the argument by now.
+    started.crash()
+    with Node(started.prefix / "second").start("--resource=rare=1", "--shared-memory=64", cpu=2000, join=started):
+        assert read(waiting) == large
+
+
+@pytest.mark.parametrize("size", [10, 300_000])
+def test_an_instance_restarts_after_a_crash_with_an_object_that_only_its_constructor_has(node, size):  # noqa: F811
+    started = node()
+    handle = cell(yr.put(b"x" * size), recover_retry_times=1)
+    assert read(handle) == b"x" * size
+    started.crash()
+    assert read(handle) == b"x" * size
+    yr.kill_instance(handle, restart=True)
+    assert read(handle) == b"x" * size
