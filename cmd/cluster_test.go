@@ -17,6 +17,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/yr"
+	"yr/test/harness/fault"
 )
 
 func TestALifeOfACluster(t *testing.T) {
@@ -141,7 +142,7 @@ $`, r.out)
 func TestStopForced(t *testing.T) {
 	prefix := home(t)
 	f := start(t, prefix)
-	require.NoError(t, unix.Kill(f.ChildPID(), unix.SIGSTOP), "a daemon that hangs")
+	require.NoError(t, fault.Pause(f.ChildPID()), "a daemon that hangs")
 	r := run(t, "stop", "--force", "--log-dir-prefix", prefix)
 	require.Equal(t, 0, r.status, r.err)
 	requireNothingLeft(t, f)
@@ -173,7 +174,7 @@ func TestADaemonEndsWithItsParent(t *testing.T) {
 func TestStopClearsWhatBothLeft(t *testing.T) {
 	prefix := home(t)
 	f := start(t, prefix)
-	require.NoError(t, unix.Kill(f.ClusterInfo.Daemon.PID, unix.SIGSTOP)) // or it would restart the child first
+	require.NoError(t, fault.Pause(f.ClusterInfo.Daemon.PID)) // or it would restart the child first
 	require.NoError(t, unix.Kill(f.ChildPID(), unix.SIGKILL))
 	require.NoError(t, unix.Kill(f.ClusterInfo.Daemon.PID, unix.SIGKILL))
 	eventually(t, "the parent dies", func() bool { return !f.Alive() })

@@ -20,6 +20,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/yr"
+	"yr/test/harness/fault"
 )
 
 // Several real nodes on loopback, as an operator starts, questions and ends them.
@@ -182,7 +183,7 @@ func TestALifeOfSeveralNodes(t *testing.T) {
 		require.Contains(t, r.err, "yr masters remove m")
 	})
 	t.Run("a lost node is named", func(t *testing.T) {
-		require.NoError(t, unix.Kill(a.ClusterInfo.Daemon.PID, unix.SIGSTOP)) // or it would restart the child
+		require.NoError(t, fault.Pause(a.ClusterInfo.Daemon.PID)) // or it would restart the child
 		require.NoError(t, unix.Kill(a.ChildPID(), unix.SIGKILL))
 		eventually(t, "a is missed", func() bool { return !strings.Contains(names(t, m), "a ready") })
 		require.NoError(t, unix.Kill(a.ClusterInfo.Daemon.PID, unix.SIGCONT))

@@ -13,6 +13,7 @@ import (
 
 	"yr/sdk/go/datasystem"
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 // checkInPython runs the check of the Python harness on the cluster's node.
@@ -64,7 +65,7 @@ func TestABrokenInvariantFailsTheTest(t *testing.T) {
 	damageKey(t, c.Child(), "a-key-to-damage")
 	require.Contains(t, checkInPython(t, c).Err, "has a broken invariant")
 
-	require.NoError(t, syscall.Kill(c.Child(), syscall.SIGSTOP))
+	require.NoError(t, fault.Pause(c.Child()))
 	harness.Eventually(t, "a paused daemon passes", func() (bool, string) { return c.Check() == nil, "" })
 	require.Zero(t, checkInPython(t, c).Code)
 	require.NoError(t, syscall.Kill(c.Child(), syscall.SIGCONT))

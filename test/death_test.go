@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 // measure makes so many rounds of 1000 calls, and prints the calls a second of the best one.
@@ -48,7 +49,7 @@ func withStoppedDriver(t testing.TB) *harness.Cluster {
 	c := harness.Start(t)
 	stopped := c.Python(flood)
 	stopped.Says("flooding")
-	stopped.Signal(syscall.SIGSTOP)
+	stopped.Freeze()
 	return c
 }
 
@@ -310,11 +311,11 @@ assert os.path.getsize(f"{sys.argv[1]}/started") == 100
 		awaitNotes(t, dir, "started")
 		switch stopped {
 		case "driver":
-			p.Signal(syscall.SIGSTOP)
+			p.Freeze()
 		case "daemon":
-			require.NoError(t, syscall.Kill(was, syscall.SIGSTOP))
+			require.NoError(t, fault.Pause(was))
 		default: // the calls finish while the worker waits for the next daemon
-			require.NoError(t, syscall.Kill(c.Parent(), syscall.SIGSTOP))
+			require.NoError(t, fault.Pause(c.Parent()))
 			require.NoError(t, syscall.Kill(was, syscall.SIGKILL))
 		}
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
@@ -388,7 +389,7 @@ assert 0 < lost < 100, lost
 assert os.path.getsize(f"{directory}/started") == 100
 `, dir, class)
 		awaitNotes(t, dir, "started")
-		require.NoError(t, syscall.Kill(was, syscall.SIGSTOP))
+		require.NoError(t, fault.Pause(was))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
 		awaitNotes(t, dir, "finished")
 		require.NoError(t, syscall.Kill(was, syscall.SIGKILL))

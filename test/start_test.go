@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 func TestStartStopStartAgain(t *testing.T) {
@@ -143,7 +144,7 @@ func TestBothKilledAndStartedAgain(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t)
 	child := c.Child()
-	require.NoError(t, syscall.Kill(c.Parent(), syscall.SIGSTOP)) // so that it restarts nothing
+	require.NoError(t, fault.Pause(c.Parent())) // so that it restarts nothing
 	require.NoError(t, syscall.Kill(child, syscall.SIGKILL))
 	require.NoError(t, syscall.Kill(c.Parent(), syscall.SIGKILL))
 	harness.Eventually(t, "their end", func() (bool, string) { return len(c.Processes()) == 0, "" })

@@ -21,6 +21,7 @@ import (
 
 	"yr/agent/launch/memory"
 	"yr/pkg/yr"
+	"yr/test/harness/fault"
 )
 
 func TestExitStatusIsExact(t *testing.T) {
@@ -221,7 +222,7 @@ func TestHungTemplateFailsItsOrdersAndIsReplaced(t *testing.T) {
 	f.exit(f.start("pass"))
 	hung := leaders(t)
 	require.Len(t, hung, 1)
-	require.NoError(t, unix.Kill(hung[0], unix.SIGSTOP))
+	require.NoError(t, fault.Pause(hung[0]))
 	err := f.refusal(f.start("pass"))
 	require.Equal(t, yr.WorkerLost, yr.CodeOf(err))
 	require.ErrorContains(t, err, "did not answer within 200ms")

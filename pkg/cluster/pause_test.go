@@ -18,6 +18,7 @@ import (
 
 	"yr/pkg/cluster"
 	"yr/pkg/yr"
+	"yr/test/harness/fault"
 )
 
 const childOptions = "YR_TEST_OPTIONS"
@@ -118,7 +119,7 @@ func TestAPausedLeaderIsStale(t *testing.T) {
 	old.say(t, "leads")
 	old.say(t, "wrote 20")
 
-	require.NoError(t, old.cmd.Process.Signal(syscall.SIGSTOP))
+	require.NoError(t, fault.Pause(old.cmd.Process.Pid))
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

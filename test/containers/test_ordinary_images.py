@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import yr
 from container_lab import HOST, busybox_layer, files_layer, find, java_layer, programs_layer, python_layer, until
+from node import pause
 from yr_sandbox import Sandbox
 
 DEBS = Path(__file__).parents[2] / "build" / "debs"  # scripts/setup.sh unpacks Debian's packages there
@@ -205,7 +206,7 @@ def test_a_command_that_runs_once_ends_while_its_daemon_hangs(node, registry, tm
     for _ in range(2):
         node.yr(*deploy, "--command", f"exec sh main.sh {mark}")
         assert len(copies()) == 1
-    os.kill(daemon := node.daemon(), signal.SIGSTOP)
+    daemon = pause(node.daemon())
     try:
         until(lambda: not copies())
     finally:

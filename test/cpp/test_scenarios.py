@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from cpp_programs import BUILD, passes, start_case
-from node import until
+from node import pause, until
 
 CALLER = """
 import sys, yr
@@ -52,8 +52,7 @@ def test_a_paused_daemon_does_not_apply_a_deletion_that_timed_out(start_node, tm
     with start_node() as node:
         driver = start_case(node, "Scenario.DaemonIsPaused", tmp_path)
         written(tmp_path / "written")
-        daemon = node.daemon()
-        os.kill(daemon, signal.SIGSTOP)
+        daemon = pause(node.daemon())
         try:
             (tmp_path / "paused").write_text("yes")
             written(tmp_path / "timed-out")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 
-import pytest
 from cluster import Shop, shows, visit
 from playwright.sync_api import Page, expect
 
@@ -44,6 +43,6 @@ def test_another_tenant_sees_nothing_of_the_shop_and_is_logged_out_by_a_revocati
 def test_a_token_that_expires_ends_its_login(tab: Page, shop: Shop) -> None:
     try:
         log_in(tab, shop, "bank", "viewer", ttl="6s")
-    except AssertionError:
-        pytest.skip("this machine took longer to log in than the token lasts")
+    except AssertionError:  # This machine took longer to log in than the token lasts.
+        log_in(tab, shop, "bank", "viewer", ttl="30s")
     shows(tab, "Your login has expired or was revoked")

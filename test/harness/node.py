@@ -45,6 +45,13 @@ def until(condition: Callable[[], _T], seconds: float = 2 * TIMEOUT) -> _T:
     return value
 
 
+def pause(pid: int) -> int:
+    """Pauses a process and returns its pid. SIGSTOP alone returns while the process's threads still run."""
+    os.kill(pid, signal.SIGSTOP)
+    until(lambda: not any(_is_running(int(thread)) for thread in os.listdir(f"/proc/{pid}/task")))
+    return pid
+
+
 def run(*argv: object, status: int = 0, fails: bool = False, stdin: str = "", **options: Any) -> str:
     """Runs a command, checks its status, and returns its output. The options are those of `subprocess.run`.
 
@@ -271,7 +278,7 @@ def _is_daemon(pid: int) -> bool:
 
 
 def _is_running(pid: int) -> bool:
-    """Whether a process exists, and is neither paused nor a zombie."""
+    """Whether a process or thread exists, and is neither paused nor a zombie."""
     with contextlib.suppress(OSError):
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] not in "TZX"
     return False

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"yr/test/harness/fault"
 )
 
 // A Result is how a program ended.
@@ -134,6 +136,14 @@ func (p *Program) PID() int { return p.cmd.Process.Pid }
 
 // Signal sends a signal to the program, if it still runs.
 func (p *Program) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
+
+// Freeze stops the program, and returns once none of its threads runs.
+func (p *Program) Freeze() {
+	p.c.t.Helper()
+	if err := fault.Pause(p.cmd.Process.Pid); err != nil {
+		p.c.t.Fatal(err)
+	}
+}
 
 // Says waits until the program has printed a line that contains text, and returns that line.
 func (p *Program) Says(text string) string {

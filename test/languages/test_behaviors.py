@@ -24,6 +24,7 @@ import threading
 
 import pytest
 from machines import LANGUAGES, command
+from node import pause
 
 each_language = pytest.mark.parametrize("language", LANGUAGES)
 CALLS = 12
@@ -70,7 +71,7 @@ def paused(node, until_signal):
         block_ended.wait(LONGEST_PAUSE)
         os.kill(daemon, until_signal)
 
-    os.kill(daemon, signal.SIGSTOP)
+    pause(daemon)
     timer = threading.Thread(target=end_pause)
     timer.start()
     try:

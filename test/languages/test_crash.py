@@ -5,7 +5,7 @@ import signal
 
 import pytest
 import yr
-from node import until
+from node import pause, until
 from peers import Callee, PeerNode
 
 CALLS = 100
@@ -26,8 +26,7 @@ def test_finished_calls_do_not_run_again(own, language, tmp_path):
     instance = Callee(language).counter(0, concurrency=CALLS)
     results = [instance.hold.invoke(str(tmp_path)) for _ in range(CALLS)]
     until(lambda: started.stat().st_size == CALLS)
-    daemon = own.daemon()
-    os.kill(daemon, signal.SIGSTOP)
+    daemon = pause(own.daemon())
     try:
         (tmp_path / "go").touch()
         until(lambda: finished.stat().st_size == CALLS)

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from machines import command
+from node import pause
 
 OUTAGE = 23  # seconds; the node gives up a request to the master after 10 s, and Python sends two
 PYTHON = """if True:
@@ -26,7 +27,7 @@ def test_an_upload_waits_for_the_master(machines):
     node, master = machines.nodes["bare"], machines.nodes["home"].daemon()
     with contextlib.ExitStack() as running, ThreadPoolExecutor(len(commands)) as threads:
         answers = {}
-        os.kill(master, signal.SIGSTOP)
+        pause(master)
         try:
             for language, argv in commands.items():
                 program = running.enter_context(machines.run(argv, YR_MASTER_INFO_PATH=node.master_info))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 // Node b has a small store. Before and after its daemon crashes, more results pass through it than it holds.
@@ -108,7 +109,7 @@ func TestProgramsAndWorkersSurviveASlowRestartOfTheDaemon(t *testing.T) {
 	p := driver(n, counterThroughARestart)
 	p.Says("counted")
 	daemon := n.Child()
-	require.NoError(t, syscall.Kill(n.Parent(), syscall.SIGSTOP))
+	require.NoError(t, fault.Pause(n.Parent()))
 	n.Kill()
 	time.Sleep(12 * time.Second)
 	require.NoError(t, syscall.Kill(n.Parent(), syscall.SIGCONT))

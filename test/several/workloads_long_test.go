@@ -172,7 +172,7 @@ func TestLongAnAttemptEndsBeforeTheNextBeginsWhenItsDaemonStandsStill(t *testing
 	task := hold(t, c.Nodes[0], harness.Far)
 	still := c.Node(task.attempts(1)[0])
 	daemon := still.Child()
-	require.NoError(t, syscall.Kill(daemon, syscall.SIGSTOP))
+	require.NoError(t, fault.Pause(daemon))
 	defer syscall.Kill(daemon, syscall.SIGCONT)
 	require.Equal(t, []string{still.Name, c.Others(c.Nodes[0], still)[0].Name}, task.attempts(2))
 	require.Equal(t, "2", task.end(c.Nodes[0]))
@@ -194,7 +194,7 @@ func TestLongAnIdleTaskWorkerEndsWhenItsDaemonStandsStill(t *testing.T) {
 	stat := filepath.Join("/proc", strings.TrimSpace(c.Nodes[0].Run(leaveIdleWorker)), "stat")
 	require.FileExists(t, stat)
 	daemon := c.Nodes[1].Child()
-	require.NoError(t, syscall.Kill(daemon, syscall.SIGSTOP))
+	require.NoError(t, fault.Pause(daemon))
 	defer syscall.Kill(daemon, syscall.SIGCONT)
 	harness.Eventually(t, "the end of the worker", func() (bool, string) {
 		state, err := os.ReadFile(stat)

@@ -10,7 +10,7 @@ import psycopg_pool
 import pytest
 import sqlalchemy
 import yr
-from node import TIMEOUT, until
+from node import TIMEOUT, pause, until
 from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import create_async_engine
 from yr import tasks, testing
@@ -79,7 +79,7 @@ def test_a_kill_around_the_commit_has_one_effect(node, server, db, kind, moment)
     worker = (next(iter(run.stream()), None) or run.result()).value
     until(lambda: blocked(db))
     if moment == "after":
-        os.kill(worker, signal.SIGSTOP)
+        pause(worker)
         db.execute("select pg_advisory_unlock_all()")
         until(lambda: ledger(db))
     os.kill(worker, signal.SIGKILL)

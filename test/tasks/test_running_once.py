@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from node import Node, until
+from node import Node, pause, until
 from test_application_health import start
 from test_refused_releases import WEB, Project, project  # noqa: F401
 
@@ -138,7 +138,7 @@ def test_faults_of_nodes_never_leave_two_copies(tmp_path_factory: pytest.TempPat
         with replaced(project):
             nodes[place()].crash()
 
-        os.kill(paused := nodes[place()].daemon(), signal.SIGSTOP)
+        paused = pause(nodes[place()].daemon())
         try:
             until(lambda: len(events(project)) == 4)
         finally:

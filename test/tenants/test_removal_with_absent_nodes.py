@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from node import YR, Node, until
+from node import YR, Node, pause, until
 from teams import Team
 from test_tenant_files import LANDLOCK_ABI
 
@@ -97,7 +97,7 @@ class Cluster:
             elif how == "powered off":
                 self.away.power_off()
             else:
-                os.kill(daemon := self.away.daemon(), signal.SIGSTOP)
+                daemon = pause(self.away.daemon())
                 on_return.callback(os.kill, daemon, signal.SIGCONT if how == "paused" else signal.SIGKILL)
             if how != "stopped":
                 until(lambda: self.state() == "unreachable")

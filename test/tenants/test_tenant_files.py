@@ -20,7 +20,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from node import Node, until
+from node import Node, pause, until
 
 LANDLOCK_ABI = ctypes.CDLL(None).syscall(444, None, 0, 1)
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": "a", "OTEL_EXPORTER_OTLP_HEADERS": "b=c", "DB": "postgres://me:word@db/x"}
@@ -131,11 +131,8 @@ def test_a_replaced_hidden_file_stays_hidden_while_the_daemon_is_paused(tmp_path
     with hiding_a_key(tmp_path) as (node, shared, of_worker):
         (shared / "key").write_text("old")
         until(lambda: (of_worker / "key").read_text() == "")
-        daemon = node.daemon()
-        os.kill(daemon, signal.SIGSTOP)
+        daemon = pause(node.daemon())
         try:
-            threads = list(Path(f"/proc/{daemon}/task").iterdir())
-            until(lambda: all("T (stopped)" in (thread / "status").read_text() for thread in threads))
             (shared / "draft").write_text("new")
             (shared / "draft").rename(shared / "key")
             seen = (of_worker / "key").read_text()

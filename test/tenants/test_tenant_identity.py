@@ -6,7 +6,7 @@ import signal
 import sys
 
 import pytest
-from node import Node, until
+from node import Node, pause, until
 from teams import Team, two_nodes
 
 USES_ADDRESSES = """
@@ -127,8 +127,7 @@ def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(tmp_path):
         with shop.python("console.py", node=nodes["second"]) as maker, shop.python("console.py") as reader:
             [id] = maker("(kept := yr.put('order')).id")
             assert reader("1") == [1]  # it has connected
-            daemon = nodes["second"].daemon()
-            os.kill(daemon, signal.SIGSTOP)
+            daemon = pause(nodes["second"].daemon())
             try:
                 assert "is not known whether" in reader(f"read({id!r})")
             finally:

@@ -14,6 +14,7 @@ import (
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 func TestUpdates(t *testing.T) {
@@ -127,7 +128,7 @@ func TestUpdates(t *testing.T) {
 		daemon := cluster.Child()
 		lock, err := c.Lock(ctx, "paused", time.Second, time.Minute)
 		require.NoError(t, err)
-		require.NoError(t, syscall.Kill(daemon, syscall.SIGSTOP))
+		require.NoError(t, fault.Pause(daemon))
 		defer func() { _ = syscall.Kill(daemon, syscall.SIGCONT) }()
 		<-lock.Context().Done()
 		require.ErrorIs(t, context.Cause(lock.Context()), datasystem.ErrLockLost)

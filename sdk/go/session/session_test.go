@@ -14,6 +14,7 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 func open(t testing.TB, node Node) *Session {
@@ -61,14 +62,11 @@ func TestARequestEndsWithItsContext(t *testing.T) {
 	s := open(t, at(cluster))
 	require.NoError(t, ping(t.Context(), s))
 	child := cluster.Child()
-	require.NoError(t, syscall.Kill(child, syscall.SIGSTOP))
+	require.NoError(t, fault.Pause(child))
 	defer func() { _ = syscall.Kill(child, syscall.SIGCONT) }()
-	var err error
-	for err == nil { // it may take a moment to stop
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-		err = ping(ctx, s)
-		cancel()
-	}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	defer cancel()
+	err := ping(ctx, s)
 	require.Equal(t, yr.DeadlineExceeded, yr.CodeOf(err))
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.NoError(t, syscall.Kill(child, syscall.SIGCONT))

@@ -12,6 +12,7 @@ import (
 
 	"yr/sdk/go/yr"
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 func crash(t *testing.T, c *harness.Cluster) {
@@ -38,7 +39,7 @@ func TestWhatACrashedDaemonHasNotReadIsRepeated(t *testing.T) {
 	require.NoError(t, items.await(ctx, "yield", 64))
 
 	child := c.Child()
-	require.NoError(t, syscall.Kill(child, syscall.SIGSTOP))
+	require.NoError(t, fault.Pause(child))
 	unread.note("proceed")
 	require.NoError(t, unread.await(ctx, "dropped", 1))
 	inner, err := yr.Put(ctx, client, "of the driver")

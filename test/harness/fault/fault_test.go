@@ -91,6 +91,23 @@ func TestSetClock(t *testing.T) {
 	}
 }
 
+func TestEveryThreadHasStoppedWhenPauseReturns(t *testing.T) {
+	w := newWitness(t)
+	for range 200 {
+		require.NoError(t, Pause(w.pid))
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", w.pid))
+		require.NoError(t, err)
+		require.NotEmpty(t, threads)
+		for _, thread := range threads {
+			status, err := os.ReadFile(thread)
+			require.NoError(t, err)
+			require.Contains(t, string(status), "T (stopped)")
+		}
+		require.NoError(t, syscall.Kill(w.pid, syscall.SIGCONT))
+	}
+	w.ask()
+}
+
 func TestFailSync(t *testing.T) {
 	if _, err := exec.LookPath("strace"); err != nil {
 		t.Skip(err)

@@ -5,10 +5,9 @@ import inspect
 import os
 import signal
 import threading
-from pathlib import Path
 
 import pytest
-from node import until
+from node import pause, until
 from yr.datasystem import AsyncKVClient, KVClient, OutcomeUnknownError, async_kv_client
 
 PATIENT_MS = 600_000
@@ -88,10 +87,8 @@ def test_a_restarted_daemon_gets_no_increment_again_and_a_canceled_one_is_not_se
     @run
     async def _(client):
         assert await client.increment(key) == 1
-        os.kill(daemon, signal.SIGSTOP)
+        pause(daemon)
         try:
-            threads = list(Path(f"/proc/{daemon}/task").glob("*/status"))
-            until(lambda: all("(stopped)" in thread.read_text() for thread in threads))
             sent = asyncio.gather(*(client.increment(key) for _ in range(limit)), return_exceptions=True)
             queued = asyncio.ensure_future(client.increment(key))
             await requests_pending(client, limit)

@@ -11,7 +11,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from node import until
+from node import pause, until
 from yr._core.keys import COMMUNICATION
 from yr.datasystem import AsyncKVClient, KVClient, LockLostError, LockTimeoutError
 from yr.datasystem.lib import locks
@@ -146,7 +146,7 @@ def test_a_block_ends_with_the_loss_unless_it_has_its_own_exception(client, name
 def test_a_holder_is_told_while_its_renewal_hangs(cluster, connect, name):
     client, daemon, lost = connect(KVClient, req_timeout_ms=600_000), cluster.daemon(), threading.Event()
     lock = client.lock(name(), ttl_second=1, on_lost=lost.set)
-    os.kill(daemon, signal.SIGSTOP)
+    pause(daemon)
     try:
         assert lost.wait(60) and not lock.held()
         with pytest.raises(LockLostError, match="not renewed in time"):

@@ -4,11 +4,10 @@ import os
 import signal
 import threading
 import time
-from pathlib import Path
 
 import pytest
 import yr
-from node import until
+from node import pause
 from yr._core import keys
 from yr.datasystem import KVClient
 
@@ -27,7 +26,7 @@ def test_a_read_waits_as_long_as_a_stalled_replica_may_take(cluster, monkeypatch
     daemon = cluster.daemon()
     resume = threading.Timer(STALLED_REPLICA_SECONDS, os.kill, (daemon, signal.SIGCONT))
     yr.kv_write("key", b"value")
-    os.kill(daemon, signal.SIGSTOP)
+    pause(daemon)
     resume.start()
     try:
         assert bytes(yr.kv_read("key", 0)) == b"value"
@@ -48,11 +47,8 @@ def test_a_change_that_timed_out_is_not_applied_later(cluster, connect, name, mo
         "delete": lambda: impatient.delete([key]),
         "expire": lambda: impatient.expire([key], 1),
     }
-    daemon = cluster.daemon()
-    os.kill(daemon, signal.SIGSTOP)
+    daemon = pause(cluster.daemon())
     try:
-        threads = list(Path(f"/proc/{daemon}/task").glob("*/status"))
-        until(lambda: all("(stopped)" in thread.read_text() for thread in threads))
         with monkeypatch.context() as patch, pytest.raises(RuntimeError, match="no answer in time"):
             patch.setattr(keys, "GRACE", 0.1)
             changes[change]()

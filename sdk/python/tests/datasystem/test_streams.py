@@ -10,7 +10,7 @@ import threading
 import time
 
 import pytest
-from node import until
+from node import pause, until
 from yr.datasystem import ObjectClient, StreamClient, SubconfigType
 
 STREAM = SubconfigType.STREAM.value
@@ -249,7 +249,7 @@ def test_a_daemon_that_dies_is_told_to_both_ends_and_nothing_hangs(client, clust
 
 def test_a_daemon_that_is_stopped_for_a_while_only_takes_longer(client, cluster, name):
     producer, consumer = client.create_producer(name), client.subscribe(name, "sub", STREAM)
-    os.kill(cluster.daemon(), signal.SIGSTOP)
+    pause(cluster.daemon())
     threading.Timer(0.3, os.kill, (cluster.daemon(), signal.SIGCONT)).start()
     sent = [b"%d" % k for k in range(20_000)]
     for element in sent:
