@@ -117,7 +117,12 @@ func (r *Consumer) Receive(ctx context.Context, least, most int) ([]Element, err
 		return nil, err
 	}
 	if r.gap.err == nil && len(r.ready)-r.next < least || len(r.ready) == r.next {
-		if err := r.fetch(ctx, least-(len(r.ready)-r.next), most); err != nil {
+		err := r.fetch(ctx, least-(len(r.ready)-r.next), most)
+		if errors.Is(err, session.ErrBroken) { // the next connection would end the consumer too, but only later
+			r.lost(errRestarted)
+			return nil, errors.Join(r.ended(), err)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

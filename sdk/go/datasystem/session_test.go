@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/edition"
+	"yr/pkg/yr"
 	"yr/test/harness"
+	"yr/test/harness/fault"
 )
 
 func dial(t testing.TB, c *harness.Cluster) *Client {
@@ -74,4 +76,20 @@ func TestAnUnacknowledgedElementKeepsItsBytesThroughACrashOfTheDaemon(t *testing
 	require.NoError(t, reader.Set(t.Context(), "resumed", want))
 	changed := func() bool { return !bytes.Equal(want, got[0].Data) } // the daemon frees unclaimed memory in the background
 	require.Never(t, changed, 500*time.Millisecond, 50*time.Millisecond)
+}
+
+func TestAReceiveThatACrashInterruptsSaysToOpenTheConsumerAgain(t *testing.T) {
+	cluster := harness.Start(t)
+	client := dial(t, cluster)
+	consumer, err := client.Consumer(t.Context(), "stream", "reader")
+	require.NoError(t, err)
+	daemon := cluster.Child()
+	require.NoError(t, fault.Pause(daemon))
+	crash := time.AfterFunc(100*time.Millisecond, func() { _ = syscall.Kill(daemon, syscall.SIGKILL) })
+	defer crash.Stop()
+	_, err = consumer.Receive(t.Context(), 1, 1)
+	require.Equal(t, yr.StreamWorkerLost, yr.CodeOf(err), "%v", err)
+	cluster.Restarted(daemon)
+	_, err = client.Consumer(t.Context(), "stream", "reader")
+	require.NoError(t, err)
 }

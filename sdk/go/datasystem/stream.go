@@ -115,6 +115,8 @@ func (ss *streams) done(ctx context.Context, add func(dst []byte, corr uint64) [
 	return wire.DecodeStreamDone(a.Body)
 }
 
+var errRestarted = yr.E("stream", yr.StreamWorkerLost, "the node's daemon was restarted; open the producer or consumer again")
+
 // joined is told of every new connection. Endpoints end with theirs.
 func (ss *streams) joined(bool) {
 	ss.mu.Lock()
@@ -122,7 +124,7 @@ func (ss *streams) joined(bool) {
 	ss.open = make(map[uint32]endpoint)
 	ss.mu.Unlock()
 	for _, e := range old {
-		e.lost(yr.E("stream", yr.StreamWorkerLost, "the node's daemon was restarted; open the producer or consumer again"))
+		e.lost(errRestarted)
 	}
 }
 
