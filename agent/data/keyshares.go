@@ -101,7 +101,10 @@ func (d *System[W]) EvictOf(tenant yr.Tenant, want uint64) {
 		d.streams.TrimOf(tenant)
 		records := d.keyState.shares.accountOf(values.FullName(nil, tenant, nil))
 		used, _ := d.opt.Store.Meter().Use(tenant)
-		d.keyState.EvictOf(tenant, want, records.bytes > used/worthAScan)
+		if d.keyState.EvictOf(tenant, want, records.bytes > used/worthAScan) {
+			d.lockRouter()
+			d.opt.Router.Evicting(tenant)
+		}
 	})
 }
 

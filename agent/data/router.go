@@ -37,6 +37,8 @@ type Router interface {
 	FreeShare(payer store.Payer, size uint64)
 	// FreeExcess frees memory of a tenant that is over its share, and returns how much of want is leaving.
 	FreeExcess(want uint64) uint64
+	// Evicting is told that keys of a tenant are being evicted.
+	Evicting(tenant yr.Tenant)
 	// Spills reports whether objects spill to disk when memory is full.
 	Spills() bool
 	// BalanceTiers spills ahead of need after values were written.

@@ -17,15 +17,16 @@ import (
 const (
 	// shareStep is the fraction of a share that is freed beyond the need, so that a writer seldom waits.
 	shareStep = 16
-	// excessPatience is how long a full node waits for keys of a tenant that is over its share, before it takes others.
-	excessPatience = 200 * time.Millisecond
+	// maxFruitlessRounds is how often in a row a full node may free nothing of a tenant that is over its share, before it
+	// takes from others.
+	maxFruitlessRounds = 10
 )
 
 // excess is the tenant that is furthest over its share, as FreeExcess has seen it last.
 type excess struct {
 	tenant yr.Tenant
 	used   int64
-	since  time.Time // when its use last fell below used
+	rounds int // of freeing, since its use last fell below used or one of its keys was chosen for eviction
 }
 
 // Assign says whose share pays for the bytes of an object, unless that is known.
@@ -77,6 +78,9 @@ func (t *Table) freeOf(tenant yr.Tenant, want uint64) {
 		return
 	}
 	t.freedAt[tenant] = t.loop.Now()
+	if tenant == t.excess.tenant {
+		t.excess.rounds++
+	}
 	t.keys.EvictOf(tenant, t.spillOf(tenant, want))
 }
 
@@ -93,7 +97,14 @@ func (t *Table) spillOf(tenant yr.Tenant, want uint64) (short uint64) {
 
 func (h spillHost) FreeExcess(want uint64) uint64 { return h.t.FreeExcess(want) }
 
-// FreeExcess implements spill.Shares. The tenant's memory counts as leaving until its use stops falling.
+// Evicting is told that keys of a tenant are being evicted. Its use need not fall, because it may write new ones as fast.
+func (t *Table) Evicting(tenant yr.Tenant) {
+	if tenant == t.excess.tenant {
+		t.excess.rounds = 0
+	}
+}
+
+// FreeExcess implements spill.Shares. Others lose nothing while that tenant is over its share and freeing makes progress.
 func (t *Table) FreeExcess(want uint64) uint64 {
 	if want == 0 {
 		return 0
@@ -104,11 +115,10 @@ func (t *Table) FreeExcess(want uint64) uint64 {
 		return 0
 	}
 	if used, _ := t.opt.Store.Meter().Use(tenant); tenant != t.excess.tenant || used < t.excess.used {
-		t.excess = excess{tenant, used, t.loop.Now()}
+		t.excess = excess{tenant: tenant, used: used}
 	}
-	want = min(want, uint64(over))
-	t.freeOf(tenant, want)
-	if t.loop.Since(t.excess.since) > excessPatience {
+	t.freeOf(tenant, min(want, uint64(over)))
+	if t.excess.rounds > maxFruitlessRounds {
 		return 0
 	}
 	return want

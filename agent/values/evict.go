@@ -41,8 +41,8 @@ func (n *Node[W]) Evict(want uint64) {
 }
 
 // EvictOf is Evict for the keys of one tenant, after the disk has taken what it can. Without inTable, the tenant has too
-// few small values to look for them.
-func (n *Node[W]) EvictOf(tenant yr.Tenant, want uint64, inTable bool) {
+// few small values to look for them. It reports whether it has found any key.
+func (n *Node[W]) EvictOf(tenant yr.Tenant, want uint64, inTable bool) bool {
 	o := n.Objects()
 	var victims []*store.Name[W]
 	for name := range o.host.EvictableOf(tenant) {
@@ -56,10 +56,12 @@ func (n *Node[W]) EvictOf(tenant yr.Tenant, want uint64, inTable bool) {
 	for _, name := range victims {
 		o.host.Spare(name, evictCooldown)
 	}
-	if !inTable {
+	if inTable {
+		n.bound.Step(evictCompactBytes)
+	} else {
 		want = 0
 	}
-	n.evictCold(tenant, o.Keys(victims), want, func(r *keys.Record) bool { return r.Size < spill.MinSize || keys.IsPageable(r) })
+	return n.evictCold(tenant, o.Keys(victims), want, func(r *keys.Record) bool { return r.Size < spill.MinSize || keys.IsPageable(r) })
 }
 
 // ShrinkTable is Evict for a table of keys that is too large. The keys of small objects are candidates too.
@@ -97,7 +99,8 @@ func (o *Objects[W]) oldest(want uint64) (list [][]byte, _ uint64) {
 }
 
 // evictCold evicts the keys of a list, and want bytes of unused records. A value goes to the disk instead if it can.
-func (n *Node[W]) evictCold(tenant yr.Tenant, list [][]byte, want uint64, isCandidate func(*keys.Record) bool) {
+// It reports whether it has requested any eviction.
+func (n *Node[W]) evictCold(tenant yr.Tenant, list [][]byte, want uint64, isCandidate func(*keys.Record) bool) bool {
 	spills := n.Objects().host.Spills()
 	for _, full := range n.cold(tenant, want, isCandidate) {
 		if !spills || !n.demote(full) {
@@ -105,6 +108,7 @@ func (n *Node[W]) evictCold(tenant yr.Tenant, list [][]byte, want uint64, isCand
 		}
 	}
 	n.requestEviction(list, time.Time{}, &n.stats.Evicted, func() {})
+	return len(list) > 0
 }
 
 // cold returns unused keys whose records take want bytes of the table. The empty tenant selects all tenants.

@@ -143,7 +143,8 @@ func (m *Meter) admit(tenant yr.Tenant, more int64) error {
 	return &RefusalError{m.view(tenant), more}
 }
 
-// FurthestOver returns the tenant that exceeds its limit by the most. excess is 0 if none does.
+// FurthestOver returns the tenant that exceeds its limit by the most. excess is 0 if none does. The default tenant may
+// use all that is free, but beside tenants with shares it gives way until it has no more than they, or half.
 func (m *Meter) FurthestOver() (furthest yr.Tenant, excess int64) {
 	if m == nil {
 		return "", 0
@@ -151,7 +152,11 @@ func (m *Meter) FurthestOver() (furthest yr.Tenant, excess int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for tenant, used := range m.used {
-		if over := used - m.limit(tenant); over > excess {
+		limit := m.limit(tenant)
+		if tenant == yr.DefaultTenant && limit == Unlimited && len(m.used) > 1 && m.shares.ByDefault() {
+			limit = min(m.total-used, Default(m.capacity(), 0))
+		}
+		if over := used - limit; over > excess {
 			furthest, excess = tenant, over
 		}
 	}

@@ -56,3 +56,13 @@ func TestEveryAmountOfThisPackageHasItsWording(t *testing.T) {
 		require.Contains(t, wording, quota.NameOf(amount))
 	}
 }
+
+func TestTheDefaultTenantGivesWayOnlyBesideOthers(t *testing.T) {
+	m := (&Shares{ByDefault: func() bool { return true }}).Meter(quota.Jobs, Fixed(1000))
+	m.Add("", 900)
+	_, excess := m.FurthestOver()
+	require.Zero(t, excess)
+	m.Add("shop", 100)
+	tenant, excess := m.FurthestOver()
+	require.Equal(t, []any{yr.DefaultTenant, int64(800)}, []any{tenant, excess})
+}

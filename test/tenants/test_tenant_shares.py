@@ -120,6 +120,13 @@ def test_a_cache_evicts_only_the_keys_of_its_tenant(tmp_path: Path, size: int, s
         until(lambda: sum(node.use("lab", "max_spilled_mb")) <= DISK / 2)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("size", [MB, 3000])
+def test_the_cache_of_the_default_tenant_evicts_only_its_own_keys(tmp_path: Path, size: int) -> None:
+    with SharedNode(tmp_path).open() as node, node.undisturbed_shop():
+        write(node.keys("default"), 2 * MEMORY, size, CACHED)
+
+
 def test_shares_of_memory_and_disk_survive_a_crash(tmp_path: Path) -> None:
     with SharedNode(tmp_path).open(spill=True) as node, node.undisturbed_shop():
         lab = node.keys("lab", 3000)
