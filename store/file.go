@@ -64,7 +64,7 @@ func (f *File) Close() {
 	_ = f.g.file.Close()
 }
 
-// LeaseFile is Lease of a file. A file cannot be sealed, so its lessee could truncate it under the mappings of others.
+// LeaseFile is Lease of a file. A file cannot be sealed against truncation, so the daemon never maps one that is leased.
 func (s *Store) LeaseFile(f *File, id yr.ID) (Lease, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,7 +10,6 @@ import (
 	"yr/pkg/quota"
 	"yr/pkg/share"
 	"yr/pkg/yr"
-	"yr/test/harness/known"
 )
 
 // withSpillDisk gives a store a disk, of which each tenant but the default one may use a half.
@@ -65,14 +64,17 @@ func TestAFileCountsAgainstTheDiskAndNotAgainstMemory(t *testing.T) {
 	require.Zero(t, d.Stats().Used)
 }
 
-func TestALesseeCannotTruncateAFile(t *testing.T) {
+func TestReadingATruncatedFileIsAnError(t *testing.T) {
 	x := open(t, Options{Capacity: mib})
 	withSpillDisk(t, x.Store, 32*mib)
 	l := leaseFile(t, x.Store, "shop", mib)
+	p := x.put(alice, l, 0, mib)
 	writable, err := x.File(l.Segment, l.Generation, true, alice)
 	require.NoError(t, err)
 	defer writable.Close()
-	known.Fault(t, "file-slab-can-be-truncated", func(t require.TestingT) { require.Error(t, writable.Truncate(0)) })
+	require.NoError(t, writable.Truncate(0))
+	_, err = x.Read(p)
+	require.Equal(t, yr.ObjectNotFound, yr.CodeOf(err))
 }
 
 func TestSmallBlobsOfTheDaemonShareAFile(t *testing.T) {

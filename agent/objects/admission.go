@@ -137,7 +137,7 @@ func (l *leaseRequest) MakeRoom(shortage error) { l.client.table.FreeAfter(short
 
 func (l *leaseRequest) TakeFile(done func(error)) {
 	t := l.client.table
-	if l.client.Contained { // it could truncate the file, which would crash the daemon as a reader
+	if l.client.Contained { // it could truncate the file, which would crash the programs that read it
 		done(yr.E("lease", yr.Unauthorized, "containers get no files"))
 		return
 	}

@@ -247,7 +247,7 @@ func (a *arena) addSlab(ctx context.Context, life uint64, l *wirepb.Lease, space
 	id := segmentID{l.GetSegment(), l.GetGeneration()}
 	g := &Segment{maps: a.maps, id: id, isCopy: true}
 	if !a.s.IsRemote() {
-		g, err = a.s.mapSegment(ctx, life, id, true)
+		g, err = a.s.mapSegment(ctx, life, id)
 	}
 	if errors.Is(err, ErrBroken) {
 		return nil

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,7 +27,7 @@ type Segment struct {
 	bytes []byte
 	fd    int // of a slab, for writing pages that are not mapped; else -1
 
-	isCopy bool   // the node is on another machine, so nothing is mapped
+	isCopy bool   // the bytes are on the heap: the node is on another machine, or see Options.CopiesFiles
 	start  uint64 // the offset of bytes in the segment
 
 	uses  int // slab, rooms and views; segments.mu guards it
@@ -80,10 +81,10 @@ func (m *segments) acquire(ctx context.Context, p yr.Place) (*Segment, error) {
 	if g == nil {
 		var err error
 		m.mu.Unlock() // a restarted daemon answers only after the session has resumed, which needs the lock
-		g, err = m.s.mapSegment(ctx, m.s.Life(), id, false)
+		g, err = m.s.openToRead(ctx, p)
 		m.mu.Lock()
-		if err != nil {
-			return nil, err
+		if err != nil || g.isCopy {
+			return g, err
 		}
 		m.mapped[id] = g
 	}
@@ -138,24 +139,54 @@ func (g *Segment) unmap() {
 	g.bytes = nil
 }
 
-// mapSegment maps a segment; the lessee of a slab may write to it.
-func (s *Session) mapSegment(ctx context.Context, life uint64, id segmentID, writable bool) (*Segment, error) {
+// openToRead maps the segment of a place, or copies the place if the session must not map it.
+func (s *Session) openToRead(ctx context.Context, p yr.Place) (*Segment, error) {
+	id := segmentID{p.Segment, p.Generation}
+	fd, err := s.descriptor(ctx, s.Life(), id, false)
+	if err != nil {
+		return nil, err
+	}
+	if !s.options.CopiesFiles || cannotShrink(fd) {
+		return s.mapDescriptor(fd, id, false)
+	}
+	file := os.NewFile(uintptr(fd), "segment") //nolint:gosec // not negative
+	defer file.Close()
+	g := &Segment{maps: s.maps, bytes: make([]byte, p.Length), start: p.Offset, isCopy: true, uses: 1}
+	if _, err := file.ReadAt(g.bytes, int64(p.Offset)); err != nil { //nolint:gosec // below 2^63
+		return nil, yr.E(op, yr.DiskFailed, "the file of a value cannot be read, or its writer has truncated it: %v", err)
+	}
+	return g, nil
+}
+
+// mapSegment maps a slab for its lessee, who may write to it.
+func (s *Session) mapSegment(ctx context.Context, life uint64, id segmentID) (*Segment, error) {
+	fd, err := s.descriptor(ctx, life, id, true)
+	if err != nil {
+		return nil, err
+	}
+	return s.mapDescriptor(fd, id, true)
+}
+
+func (s *Session) descriptor(ctx context.Context, life uint64, id segmentID, writable bool) (int, error) {
 	fd, err := s.options.Node.Map(ctx, &wirepb.MapRequest{
 		ResumeToken: s.Welcome().GetResumeToken(), Segment: id.number, Generation: id.generation, Writable: writable,
 	})
-	if err != nil {
-		if s.Sync(ctx) == nil && s.Life() != life {
-			err = ErrBroken
-		}
-		return nil, err
+	if err != nil && s.Sync(ctx) == nil && s.Life() != life {
+		err = ErrBroken
 	}
+	return fd, err
+}
+
+// mapDescriptor takes ownership of fd.
+func (s *Session) mapDescriptor(fd int, id segmentID, writable bool) (*Segment, error) {
 	g := &Segment{maps: s.maps, id: id, fd: -1}
 	protection := unix.PROT_READ
 	if writable {
 		protection |= unix.PROT_WRITE
 	}
 	var st unix.Stat_t
-	if err = unix.Fstat(fd, &st); err == nil {
+	err := unix.Fstat(fd, &st)
+	if err == nil {
 		g.bytes, err = unix.Mmap(fd, 0, int(st.Size), protection, unix.MAP_SHARED)
 	}
 	if err != nil {

@@ -49,6 +49,9 @@ type Options struct {
 	Hello *wirepb.Hello
 
 	Worker *Worker // nil unless this process is one
+	// CopiesFiles is set in the daemon. It reads the blobs of unsealed files with system calls, because their writer
+	// could truncate them, and reading a mapping would then crash this process.
+	CopiesFiles bool
 }
 
 // Session is one session with a node's daemon. It outlives the daemon: when the

@@ -181,7 +181,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 			return nil, err
 		}
 	}
-	c := newClient(session.Options{Node: node, Hello: hello})
+	c := newClient(session.Options{Node: node, Hello: hello, CopiesFiles: o.Node != nil})
 	c.inDaemon = o.Node != nil
 	if hello.GetRunsIn() != "" {
 		c.jobWaits = &jobWaits{session: c.session}
