@@ -29,14 +29,14 @@ type heapValue struct {
 	size uint64
 }
 
-// LimitHeap has a new result moved off the heap if it is beyond the budget. It replaces the result by an error if shared
-// memory has refused another budget of the tenant's results.
+// LimitHeap has a new result moved off the heap if it is beyond the budget. It returns an error instead if shared memory
+// has refused another budget of the tenant's results.
 //
 // hot: once per result.
-func (t *Table) LimitHeap(id yr.ID, v *wire.Value, tenant yr.Tenant) {
+func (t *Table) LimitHeap(id yr.ID, v *wire.Value, tenant yr.Tenant) error {
 	size := uint64(len(v.Data))
 	if v.Kind != wire.Inline || size < minMoved || t.names.Stats().Inline < heapBudget || t.opt.Store.Wastes(size) {
-		return
+		return nil
 	}
 	h := t.overflows[tenant]
 	if h == nil {
@@ -45,10 +45,10 @@ func (t *Table) LimitHeap(id yr.ID, v *wire.Value, tenant yr.Tenant) {
 		t.loop.Wake()
 	}
 	if h.refusal != nil && h.bytes > heapBudget && v.Contains.Len() == 0 {
-		*v = ErrorValue(yr.Wrap("store result "+id.String(), yr.StoreFull, h.refusal))
-		return
+		return yr.Wrap("store result "+id.String(), yr.StoreFull, h.refusal)
 	}
 	h.values, h.bytes = append(h.values, heapValue{id, size}), h.bytes+size
+	return nil
 }
 
 // HeapIsFull reports whether so many results of a tenant wait for shared memory that its calls should wait too.

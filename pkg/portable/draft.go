@@ -63,6 +63,16 @@ func (d *Draft) Named(id yr.ID) *Draft {
 	return named
 }
 
+// Flatten copies the whole value into Bytes.
+func (d *Draft) Flatten() {
+	whole := make([]byte, 0, d.Size())
+	_ = d.Write(largeSlice, func(part []byte) error {
+		whole = append(whole, part...)
+		return nil
+	})
+	d.Bytes, d.gaps = whole, nil
+}
+
 // Write passes the value to write in consecutive parts. It converts numbers in a buffer of about bufferSize bytes.
 func (d *Draft) Write(bufferSize int, write func(part []byte) error) error {
 	var buffer []byte

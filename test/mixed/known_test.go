@@ -30,11 +30,6 @@ type failure struct {
 
 // A large program can match several rows. The first counts.
 var knownFaults = []knownFault{
-	{name: "small-arguments-fill-daemon", matches: func(f failure) bool {
-		return f.Symptom == tree.Growth && f.hasWork(func(w *tree.Work, _ []*tree.Work) bool {
-			return w.MoreCopies >= 100 && w.Input > 4*tree.KB && w.Input <= 64*tree.KB
-		})
-	}},
 	{name: "busy-process-loses-session", matches: func(f failure) bool {
 		step, inside := f.At(f.Path)
 		return len(f.faults) > 0 && slices.ContainsFunc(append(inside, step.Start), isBusy)
@@ -49,15 +44,6 @@ func recognize(f failure) string {
 		}
 	}
 	return ""
-}
-
-func (f failure) hasWork(matches func(w *tree.Work, inside []*tree.Work) bool) bool {
-	for s, inside := range f.All() {
-		if s.Start != nil && matches(s.Start, inside) {
-			return true
-		}
-	}
-	return false
 }
 
 func isBusy(w *tree.Work) bool {

@@ -1,6 +1,7 @@
 package yr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime"
@@ -16,7 +17,13 @@ import (
 const (
 	// inlineArguments travel in the frame of their call; larger ones are an object.
 	inlineArguments = 64 << 10
-	keepPack        = 64 << 10 // the largest buffer that is kept for the next call
+	// queuedArguments bounds the inline arguments of unfinished calls, which the daemon keeps on its heap.
+	queuedArguments = 32 << 20
+	// alwaysInline is the size of arguments that fit queuedArguments with a driver's whole credit.
+	alwaysInline = 1 << 10
+	// maxFramedArguments leaves room in a frame for the references and the rest of a call.
+	maxFramedArguments = 14 << 20
+	keepPack           = 64 << 10 // the largest buffer that is kept for the next call
 )
 
 // pack is what a call or a creation takes along: arguments, and the objects that they refer to.
@@ -67,26 +74,34 @@ type arguments struct {
 	held   []*object // each with a reference of the call's own
 }
 
-// post sends what add makes of the arguments, which are an object if they are many. add is called
+// inlineMaxOfCall returns how many bytes of arguments the next call may have in its frame.
+func (os *objects) inlineMaxOfCall() uint64 {
+	os.mu.Lock()
+	defer os.mu.Unlock()
+	return min(inlineArguments, queuedArguments/uint64(max(1, os.calls))) //nolint:gosec // positive
+}
+
+// post sends what add makes of the arguments, which are an object if they have more than inlineMax bytes. add is called
 // with the locks of the session and the objects held.
-func (p *pack) post(ctx context.Context, c *Client, add func(dst []byte, a arguments) ([]byte, error)) error {
+func (p *pack) post(ctx context.Context, c *Client, inlineMax uint64, add func(dst []byte, a arguments) ([]byte, error)) error {
 	defer runtime.KeepAlive(p.refs)
-	if p.draft.Size() <= inlineArguments {
-		var failure error
-		err := c.session.Post(ctx, 0, func(dst []byte) []byte {
-			c.objects.mu.Lock()
-			defer c.objects.mu.Unlock()
-			dst, failure = p.hand(c.objects, dst, nil, add)
-			return dst
-		})
-		if err == nil {
-			err = failure
+	if p.draft.Size() > inlineMax {
+		_, err := c.objects.publish(ctx, p.draft.Named, nil,
+			func(dst []byte, blob *object) ([]byte, error) { return p.hand(c.objects, dst, blob, add) })
+		// The daemon's calls carry work that the cluster has accepted, so a full store must not fail them.
+		if mayUseFrame := c.inDaemon && p.draft.Size() <= maxFramedArguments; !mayUseFrame || core.CodeOf(err) != core.StoreFull {
+			return err
 		}
-		return err
+		p.draft.Flatten()
 	}
-	_, err := c.objects.publish(ctx, p.draft.Named, nil,
-		func(dst []byte, blob *object) ([]byte, error) { return p.hand(c.objects, dst, blob, add) })
-	return err
+	var failure error
+	err := c.session.Post(ctx, 0, func(dst []byte) []byte {
+		c.objects.mu.Lock()
+		defer c.objects.mu.Unlock()
+		dst, failure = p.hand(c.objects, dst, nil, add)
+		return dst
+	})
+	return cmp.Or(err, failure)
 }
 
 // hand gives add what it needs; the objects' lock is held.

@@ -135,8 +135,10 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	defer cancel()
 	o, release, err := p.call(ctx, t)
 	defer release()
-	broken = err != nil
+	broken = err != nil && !errors.Is(err, core.StoreFull)
 	switch {
+	case err != nil && !broken:
+		return out, actors.Errorf(t.To, core.StoreFull, "%s found no memory (%s); the state is as before", t.Action, core.Reason(err))
 	case broken && ctx.Err() != nil:
 		return out, actors.Errorf(t.To, core.DeadlineExceeded, "%s took longer than values.actors.timeout_seconds; the state is as before", t.Action)
 	case broken:

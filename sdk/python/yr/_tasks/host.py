@@ -15,6 +15,7 @@ import threading
 import time
 from typing import Any
 
+from yr._core.current import require
 from yr.exception import YRError
 
 from . import attempt as attempts, client
@@ -38,6 +39,7 @@ class Host:
     def __init__(self, function: dict[str, Any], code: bytes, key: str) -> None:
         self._worker = attempts.host = ProcessWorker(function, key)
         self._outbox = self._worker.outbox
+        require().hosts_workload = True
         self._unstarted: collections.deque[Work] = collections.deque()  # protected by the worker's lock
         self._begun = math.inf  # of the running batch
         self._reported = 0.0  # when an exchange last carried output

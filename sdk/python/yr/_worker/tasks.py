@@ -31,6 +31,8 @@ from .state import State
 USER_CODE_LOAD, USER_EXCEPTION, INTERNAL, DESERIALIZATION = 2001, 2002, 3003, 4003
 # The results of a call share one frame of 16 MiB: so many inline bytes, and so many references inside the values.
 MAX_INLINE, MAX_NESTED = 7 << 20, 400_000
+MAX_FRAMED = 14 << 20  # bytes of a workload's single result, if shared memory has no room
+STORE_FULL = 4202
 KEPT_SMALL = 256  # bytes: KEPT_BYTES holds 4096 of these
 KEPT_BYTES = 1 << 20
 MAX_AHEAD = 1024  # unanswered tasks that the agent lets a worker have
@@ -365,7 +367,12 @@ class Tasks:
             raise ValueError(f"a value may hold {wire.MAX_CONTAINS} references, this one has {len(data.contains)}")
         if data.size <= most:
             return data.to_bytes(), data.contains
-        return self.runtime.place(data), data.contains
+        try:
+            return self.runtime.place(data), data.contains
+        except YRError as e:  # the failure of a workload's call would repeat work that has run
+            if not self.runtime.hosts_workload or int(e.code) != STORE_FULL or data.size > MAX_FRAMED:
+                raise
+            return data.to_bytes(), data.contains
 
     def _carry_all(self, encoded: list) -> list[tuple]:
         """Like :meth:`carry` for all results of a task. If one fails, the places of the others are freed."""

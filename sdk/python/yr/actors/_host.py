@@ -88,6 +88,8 @@ class Host:
             self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
         # These come last, because the imports above may send requests.
         _node.is_host, _idempotency.thread_check = worker.is_worker(), _calls.current_call
+        if _node.is_host:
+            _node.runtime().hosts_workload = True
 
     def run(
         self,
