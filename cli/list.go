@@ -111,6 +111,9 @@ func missing(u httpapi.Unreachable) string {
 	return fmt.Sprintf("node %s (%s) did not answer, what it has is missing here: %s", u.Node, u.Address, u.Reason)
 }
 
+// maxIndent is the deepest level of a trail that is still indented further.
+const maxIndent = 8
+
 // Why shows what something waits for, or why it ended.
 func Why(ctx context.Context, c *client.Client, id string, out *Output) error {
 	e, err := explain(ctx, c, id)
@@ -120,7 +123,7 @@ func Why(ctx context.Context, c *client.Client, id string, out *Output) error {
 	return out.Value(e, func() {
 		out.Printf("%s %s is %s: %s\n", e.Kind, e.ID, e.State, Plain(e.Reason))
 		for i, step := range e.Trail {
-			out.Printf("%s%s\n", strings.Repeat("  ", i+1), Plain(step))
+			out.Printf("%s%s\n", strings.Repeat("  ", min(i+1, maxIndent)), Plain(step))
 		}
 	})
 }

@@ -103,7 +103,14 @@ func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, 
 	if err != nil {
 		return yr.Explanation{}, err
 	}
-	return yr.Explanation{ID: id, Kind: "task", Node: t.Home, State: string(t.Invocation.State), Reason: Plain(t.Reason), Worker: t.Invocation.Last().Worker}, nil
+	e := yr.Explanation{ID: id, Kind: "task", Node: t.Home, State: string(t.Invocation.State), Reason: Plain(t.Reason), Worker: t.Invocation.Last().Worker}
+	if t.Invocation.State == tasks.Running {
+		// The first line of an instance's trail counts its calls. The task is explained also if its worker is not.
+		if worker, err := c.Why(ctx, e.Worker); err == nil && worker.State == yr.StateRunning.String() && len(worker.Trail) > 1 {
+			e.Trail, e.Chain = worker.Trail[1:], worker.Chain
+		}
+	}
+	return e, nil
 }
 
 // TaskLog shows the output of a task's attempts. With follow, it continues until the task ends.

@@ -170,7 +170,7 @@ func workRows() []rule {
 		row("DELETE /yr/v1/streams", develop, filtered, "Delete a stream that nobody has open.").query("name").returns(object{}),
 		row("DELETE /yr/v1/streams/subscriptions", develop, filtered, "Delete a subscription that has no consumer.").query("name subscription").returns(object{}),
 		row("GET /yr/v1/why/{id}", view, byID,
-			"What a call, instance, worker, object, service or node waits for, or why it ended. `queued` repeats the line of `trail` about the first queued call.").query("local").returns(yr.Explanation{}),
+			"What a call, instance, worker, object, service or node waits for, or why it ended. `queued` repeats the line of `trail` about the first queued call. With `chain`, the trail continues on other nodes.").query("local chain").returns(yr.Explanation{}),
 		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail bytes stream follow").returns(plainText),
 		row("GET /yr/v1/worker/{id}", view, byID, "Which worker's log belongs to an ID, and on which node it is.").returns(place{}),
 		row("POST /yr/v1/output/{job}", develop, byJob, "Follow what all workers of a job print; see docs/http.md.").unaudited().query("partial").takes(map[string]logs.Cursor{}).returns(rawBytes),

@@ -48,6 +48,16 @@ type Target interface {
 	WaitReason() string
 }
 
+// MethodTarget is the target of an instance's methods.
+type MethodTarget interface {
+	Target
+	InstanceID() yr.ID
+	// Occupant returns the call that the instance must finish before it begins another, or nil.
+	Occupant() *Call
+	// ServesWorkload reports whether the instance is a worker of a service, a task queue or an actor class.
+	ServesWorkload() bool
+}
+
 // Constructor is the target of an instance's constructor. That call is not in the table, and only awaits arguments.
 type Constructor interface {
 	Target

@@ -30,6 +30,12 @@ func (c *Call) FailWith(v wire.Value) {
 	c.Complete([]wire.Value{v}, nil)
 }
 
+// isOfWorkload reports whether a daemon has made the call, and so takes its result at once.
+func (c *Call) isOfWorkload() bool {
+	method, isMethod := c.Target.(MethodTarget)
+	return c.caller != nil && c.caller.Internal || isMethod && method.ServesWorkload()
+}
+
 // Complete stores the results of a call, sends them to its caller, and ends it. maker has the values in its memory.
 //
 // hot: once per call.
@@ -51,7 +57,9 @@ func (c *Call) Complete(values []wire.Value, maker *objects.Client) {
 		id, v := c.ID.Return(k), &values[min(k, len(values)-1)]
 		if o := t.objects.Get(id); o != nil && o.State == store.Pending {
 			if c.Job != nil {
-				t.objects.LimitHeap(id, v, c.Job.Tenant)
+				if err := t.objects.LimitHeap(id, v, c.Job.Tenant); err != nil && !c.isOfWorkload() {
+					*v = objects.ErrorValue(err)
+				}
 			}
 			t.objects.SetResult(maker, o, v)
 		} else if k < len(values) {

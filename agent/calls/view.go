@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -19,7 +18,7 @@ func (t *Table) List() []yr.CallView {
 		v := yr.CallView{ID: c.ID, Function: c.Name(), Job: c.Job.ID, State: c.state.String(), Attempt: int(c.attempt), Since: c.since, Reason: c.reason()}
 		v.Worker, v.Node = t.locate(c.worker)
 		v.Reconstructs = c.origin != nil
-		if method, ok := c.Target.(interface{ InstanceID() yr.ID }); ok {
+		if method, ok := c.Target.(MethodTarget); ok {
 			v.Instance = method.InstanceID()
 		}
 		if c.state == Running && c.worker != nil {
@@ -56,21 +55,6 @@ func (t *Table) Summarize(s *yr.Summary, before time.Time) {
 			return
 		}
 	}
-}
-
-// Explain follows the chain of calls that a call waits for.
-func (c *Call) Explain() yr.Explanation {
-	e := yr.Explanation{ID: c.ID.String(), Kind: "call", State: c.state.String(), Reason: c.reason()}
-	e.Trail = append(e.Trail, fmt.Sprintf("%s of job %s, for %s", c.Name(), c.Job.ID, c.table.loop.Since(c.since).Round(time.Millisecond)))
-	seen := map[*Call]bool{c: true}
-	for next := c.blocker(); next != nil && !seen[next] && len(e.Trail) < 16; next = next.blocker() {
-		seen[next] = true
-		e.Trail = append(e.Trail, fmt.Sprintf("%s (%s) is %s: %s", next.ID, next.Name(), next.state, next.reason()))
-		if next.state == Queued && e.Queued == "" {
-			e.Queued = e.Trail[len(e.Trail)-1]
-		}
-	}
-	return e
 }
 
 func (c *Call) reason() string {
@@ -112,21 +96,6 @@ func (c *Call) pendingArgument() (yr.ID, bool) {
 		}
 	}
 	return yr.ID{}, false
-}
-
-// blocker returns the call that c waits for, or nil.
-func (c *Call) blocker() *Call {
-	switch {
-	case c.missing > 0:
-		id, _ := c.pendingArgument()
-		return c.table.Get(id)
-	case c.state != Running || c.worker == nil:
-		return nil
-	case c.worker.Blocked():
-		return cmp.Or(c.table.children(c.ID)...)
-	}
-	current, _ := c.worker.Current()
-	return current
 }
 
 // BlocksDrain reports whether any call needs this node. A forwarded call whose caller is gone does not.

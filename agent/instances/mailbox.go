@@ -59,6 +59,17 @@ func (m mailbox) Detached() bool { return m.in.options.GetDetached() }
 // InstanceID is for lists of calls.
 func (m mailbox) InstanceID() yr.ID { return m.in.id }
 
+func (m mailbox) ServesWorkload() bool { return m.in.options.GetServesOthers() }
+
+func (m mailbox) Occupant() *calls.Call {
+	if w := m.in.worker; w != nil {
+		if current, serial := w.Current(); serial {
+			return current
+		}
+	}
+	return nil
+}
+
 func (m mailbox) CallName(c *calls.Call) string { return m.in.class + "." + string(c.Method) }
 
 func (m mailbox) Submit(c *calls.Call) (remote bool) {

@@ -57,10 +57,14 @@ func (t *Table) Named(name string) *Instance {
 // Explain describes an instance for `yr why`.
 func (in *Instance) Explain() yr.Explanation {
 	v := in.view()
-	return yr.Explanation{
+	e := yr.Explanation{
 		ID: in.id.String(), Kind: "instance", State: v.State, Trail: []string{fmt.Sprintf("%d calls pending", v.Pending)},
 		Reason: cmp.Or(v.Reason, fmt.Sprintf("it runs on worker %s (pid %d)", v.Worker, v.PID)),
 	}
+	if in.worker != nil {
+		in.table.opt.Calls.ExplainWaits(&e, in.worker)
+	}
+	return e
 }
 
 // Summarize counts the instances, and adds those that have waited since before a time.

@@ -132,7 +132,9 @@ func (r *Router) Why(name string) (yr.Explanation, bool) {
 	case r.instances.Get(id) != nil:
 		return r.instances.Get(id).Explain(), true
 	case r.workers.Get(id) != nil:
-		return r.workers.Get(id).Explain(), true
+		e := r.workers.Get(id).Explain()
+		r.calls.ExplainWaits(&e, r.workers.Get(id))
+		return e, true
 	case r.objects.Get(id) != nil:
 		return objects.Explain(r.objects.Get(id)), true
 	}

@@ -40,6 +40,9 @@ func (a *API) why(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
+	if r.URL.Query().Has("chain") {
+		a.followChain(r.Context(), &e)
+	}
 	httpapi.JSON(w, e)
 }
 

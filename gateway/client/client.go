@@ -140,7 +140,7 @@ func (c *Client) DeleteSubscription(ctx context.Context, tenant yr.Tenant, strea
 
 // Why explains what an id waits for, or why it ended.
 func (c *Client) Why(ctx context.Context, id string) (e yr.Explanation, err error) {
-	return e, c.at.Get(ctx, "/yr/v1/why/"+url.PathEscape(id), nil, &e)
+	return e, c.at.Get(ctx, "/yr/v1/why/"+url.PathEscape(id), url.Values{"chain": {"1"}}, &e)
 }
 
 // Counters are the agent's counters.

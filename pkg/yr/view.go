@@ -1,6 +1,7 @@
 package yr
 
 import (
+	"fmt"
 	"cmp"
 	"time"
 )
@@ -258,6 +259,29 @@ type Explanation struct {
 	Trail  []string `json:"trail,omitempty"`  // what it waits for, and what that waits for
 	Queued string   `json:"queued,omitempty"` // the line of Trail about the first queued call
 	Worker string   `json:"worker,omitempty"` // where it runs or ran; names the log files, also after its end
+	Chain  Chain    `json:"chain,omitzero"`
+}
+
+// MaxTrail bounds the lines of a chain of waits.
+const MaxTrail = 64
+
+// Chain says how the chain of waits in a trail ends.
+type Chain struct {
+	// NextID is the call or worker at which the chain continues, and NextNode is the node that knows it.
+	NextID   string `json:"next_id,omitempty"`
+	NextNode Node   `json:"next_node,omitempty"`
+	Branches bool   `json:"branches,omitempty"` // a worker has made further calls, and may be waiting for those
+	Deadlock bool   `json:"deadlock,omitempty"` // the chain is a cycle without branches
+}
+
+// EndInCycle ends a trail that has returned to an ID.
+func (e *Explanation) EndInCycle(id string) {
+	e.Chain = Chain{Branches: e.Chain.Branches, Deadlock: !e.Chain.Branches}
+	line := "this is a deadlock: the chain returns to %s. Cancel one of its calls, or give an instance more concurrency"
+	if e.Chain.Branches {
+		line = "the chain returns to %s. That is a deadlock unless its workers wait for their other calls"
+	}
+	e.Trail = append(e.Trail, fmt.Sprintf(line, id))
 }
 
 // DeviceView is a process that holds a device object, or wants it.
