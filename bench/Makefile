@@ -23,6 +23,13 @@ bench-apps: build ## whole programs, such as sorts, inference, Ray Data, RLlib a
 	@scripts/setup.sh apps
 	bench/apps.sh $(ARGS)
 
+.PHONY: bench-full
+bench-full: build ## a sort and a chain of arrays with ten times the store's size, beside Ray; nested calls; twice the load that a node can do
+	@scripts/setup.sh apps
+	bench/apps.sh sort --scale 8 $(ARGS)
+	bench/apps.sh chain --scale 10 $(ARGS)
+	PYTHONPATH=sdk/python:test/harness $(PYTHON) bench/overload.py
+
 REF ?= $(LAST_RELEASE)
 RELEASE = build/releases/$(shell git rev-parse --short=7 $(REF))
 .PHONY: bench-against

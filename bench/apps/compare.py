@@ -16,7 +16,8 @@ from systems import SYSTEMS
 from yr._bench import processes, report
 
 LIBRARIES = ("data_batches", "data_join", "data_sort", "sampling", "serving")  # Ray's own Data, RLlib and Serve
-PROGRAMS = ("sort", "shuffle", "parameters", "inference", "search", "frames", "pipeline", "trials", *LIBRARIES)
+OWN = ("sort", "chain", "shuffle", "parameters", "inference", "search", "frames", "pipeline", "trials")
+PROGRAMS = (*OWN, *LIBRARIES)
 FIGURES = {"warm": "s", "whole": "s", "peak": "MiB"}
 SAMPLE_SECONDS = 0.5
 
