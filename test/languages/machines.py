@@ -44,9 +44,9 @@ class Machines(contextlib.ExitStack):
         mount = 'mount --bind "$0" "$1" && shift && exec "$@"'
         if place != "home":
             node.command = [*UNSHARE, "sh", "-c", mount, self.root / place, self.root / "home", YR]
-        resources = json.dumps(json.dumps({place: 1000}))  # ample, so that the node stops no worker to make room
+        resources = json.dumps(json.dumps({place: 20}))  # it also limits the number of workers
         option = f"-sfunction_agent.args.custom_resources={resources}"
-        self.nodes[place] = node.start(option, cpu=128000, memory=128000, join=self.nodes.get("home"))
+        self.nodes[place] = node.start(option, cpu=64000, memory=64000, join=self.nodes.get("home"))
 
     def install(self, language):
         """Returns a new folder with a program, of which `stale` has an older build."""

@@ -27,7 +27,7 @@ from machines import LANGUAGES, command
 from node import pause
 
 each_language = pytest.mark.parametrize("language", LANGUAGES)
-CALLS = 12
+CALLS = 24
 # In seconds. Four seconds after its last heartbeat, a node rightly stops the instances that may restart elsewhere.
 LONGEST_PAUSE = 2
 
