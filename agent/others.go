@@ -184,6 +184,9 @@ func (a *Agent) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) 
 // Offer is documented at Where.
 func (a *Agent) Offer(instance yr.ID, wanted func()) { a.router.Offer(instance, wanted) }
 
+// Lenders is documented at Where.
+func (a *Agent) Lenders() []yr.ID { return a.router.Lenders() }
+
 // SetYielder is documented at Where.
 func (a *Agent) SetYielder(instance yr.ID, yield func()) { a.router.SetYielder(instance, yield) }
 

@@ -21,6 +21,20 @@ func (l *Ledger) LendWhileWaiting(c *Claim, since time.Time) {
 // Borrow takes resources for awaited work, if waiting workers of its tenant have reserved what it lacks.
 func (l *Ledger) Borrow(c *Claim) bool { return l.mayBorrow(c) && l.Overcommit(c) }
 
+// Lenders returns the instances whose memory may be borrowed.
+func (l *Ledger) Lenders() (instances []yr.ID) {
+	for c := range l.workers {
+		if l.lends(c) && !c.Instance.IsZero() {
+			instances = append(instances, c.Instance)
+		}
+	}
+	return instances
+}
+
+func (l *Ledger) lends(c *Claim) bool {
+	return !c.waitsSince.IsZero() && l.loop.Since(c.waitsSince) >= lendMemoryAfter
+}
+
 // mayBorrow counts a waiting worker's CPU although that is lent already, because work that never ends may have taken it.
 func (l *Ledger) mayBorrow(c *Claim) bool {
 	if c.InGroup() || l.node.Cordoned {
@@ -29,7 +43,7 @@ func (l *Ledger) mayBorrow(c *Claim) bool {
 	obtainable, hasLender := l.Free().Clone(), false
 	l.queue.visits += len(l.rows)
 	for other := range l.workers {
-		lends := other.Tenant == c.Tenant && !other.waitsSince.IsZero() && l.loop.Since(other.waitsSince) >= lendMemoryAfter
+		lends := other.Tenant == c.Tenant && l.lends(other)
 		if _, isIdle := l.idleSince(other); (lends || isIdle) && !other.InGroup() {
 			obtainable.Add(other.plan.Take)
 			hasLender = hasLender || lends
@@ -40,7 +54,7 @@ func (l *Ledger) mayBorrow(c *Claim) bool {
 }
 
 // IsFirstOfWorkload reports whether a claim is for a worker without which a service, a task queue or an actor class can do
-// nothing. Nodes do not know who waits for those, so any waiting worker of the tenant lends to them.
+// nothing, because it has no worker or because they all wait. Any waiting worker of the tenant lends to it.
 func (c *Claim) IsFirstOfWorkload() bool {
 	return c.Options.GetServesOthers() && !c.Options.GetFurther()
 }

@@ -317,6 +317,9 @@ func (r *Router) LendCPU(id yr.ID, lend bool) {
 	r.loop.Do(func() { r.capacity.LendInstanceCPU(id, lend) })
 }
 
+// Lenders is capacity.Ledger.Lenders.
+func (r *Router) Lenders() []yr.ID { return read(r, r.capacity.Lenders) }
+
 // SetYielder is capacity.Ledger.SetYielder.
 func (r *Router) SetYielder(id yr.ID, yield func()) {
 	r.loop.Do(func() { r.capacity.SetYielder(id, yield) })

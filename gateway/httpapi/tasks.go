@@ -2,7 +2,10 @@ package httpapi
 
 // The requests and responses of durable tasks.
 
-import "yr/workloads/tasks"
+import (
+	"yr/pkg/yr"
+	"yr/workloads/tasks"
+)
 
 // TasksPath is the prefix of the routes of tasks. They limit the size of their own bodies.
 const TasksPath = "/yr/v1/tasks"
@@ -38,6 +41,8 @@ type TaskWait struct {
 	IDs     []tasks.ID `json:"ids"`
 	Seconds float64    `json:"seconds"`
 	Outputs *int       `json:"outputs"` // also return once a task has more progress values than this
+	// WorkerOn is the node of the worker or job that waits, and lends its resources to the tasks on a full cluster.
+	WorkerOn yr.Node `json:"worker_on,omitempty"`
 }
 
 // TaskResult is what a task has returned so far.

@@ -82,7 +82,11 @@ func wait(r Request, w httpapi.TaskWait) (any, error) {
 	if err := cmp.Or(tasks.CheckRange("seconds", w.Seconds, 0, maxWaitSeconds), tasks.CheckRange("the number of ids", len(w.IDs), 1, maxWaitIDs), checkTasks(r, w.IDs...)); err != nil {
 		return nil, err
 	}
-	found, err := r.Controller.Wait(r.Context(), w.IDs, time.Duration(w.Seconds*float64(time.Second)), func(v *tasks.Invocation) bool {
+	timeout := time.Duration(w.Seconds * float64(time.Second))
+	if w.WorkerOn != "" {
+		r.Controller.NoteAwaited(w.IDs, w.WorkerOn, timeout)
+	}
+	found, err := r.Controller.Wait(r.Context(), w.IDs, timeout, func(v *tasks.Invocation) bool {
 		return v.Ended != 0 || w.Outputs != nil && v.Outputs > *w.Outputs
 	})
 	results := make([]httpapi.TaskResult, len(found))

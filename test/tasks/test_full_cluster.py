@@ -1,19 +1,31 @@
-"""Tasks on a node without free memory."""
+"""Tasks, actors and services on a node without free memory."""
 
-import contextlib
+import json
 import os
 import sys
 import time
 
 import pytest
 import yr
-from node import Node
-from yr.exception import GetTimeoutError
+from node import TIMEOUT, Node
+from yr import actors
+
+COUNT_DOWN = """
+import json, urllib.request, yr
+
+def again(event):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    return json.load(opener.open(event["url"], json.dumps(event).encode()))
+
+def down(event, context):
+    if not event["number"]:
+        return 0
+    return yr.get(yr.invoke(memory=500)(again).invoke({**event, "number": event["number"] - 1})) + 1
+"""
 
 
-@pytest.mark.long
-@pytest.mark.known_fault("workload-waits-for-itself", raises=GetTimeoutError)
-def test_a_task_gets_a_worker_although_its_workers_wait_for_it_through_a_call(tmp_path):
+@pytest.mark.parametrize("backlog", [0, 20])
+def test_a_task_gets_a_worker_although_its_workers_wait_for_it_through_a_call(tmp_path, backlog):
     started = tmp_path / "started"
     started.mkdir()
 
@@ -29,26 +41,42 @@ def test_a_task_gets_a_worker_although_its_workers_wait_for_it_through_a_call(tm
         return count_down.start(number).result()
 
     with Node(tmp_path, YR_PYTHON=sys.executable).start(cpu=4000, memory=1500) as node, node.driver():
-        runs = [count_down.start(3) for _ in range(3)]
-        assert [run.result(timeout=20) for run in runs] == [3, 3, 3]
+        runs = [count_down.start(2) for _ in range(3)] + [count_down.start(0) for _ in range(backlog)]
+        assert [run.result(timeout=TIMEOUT) for run in runs] == [2, 2, 2] + [0] * backlog
+    assert len(os.listdir(started)) <= 3 + 3 * 2  # the backlog has got no worker of its own
+
+
+def test_a_service_gets_an_instance_although_its_instances_wait_for_it_through_a_call(tmp_path):
+    (tmp_path / "count.py").write_text(COUNT_DOWN)
+    function = {"name": "0@demo@count", "kind": "faas", "runtime": "python3", "handler": "count.down"}
+    function |= {"codePath": str(tmp_path), "memory": 500, "concurrentNum": "1"}
+    with Node(tmp_path, YR_PYTHON=sys.executable).start(cpu=4000, memory=1000) as node:
+        node.http("/serverless/v1/functions", json.dumps(function))
+        url = f"http://{node.address}/invocations/default/demo/count/"
+        assert node.http("/invocations/default/demo/count/", json.dumps({"url": url, "number": 1})) == "1"
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "spills", [True, pytest.param(False, marks=pytest.mark.known_fault("full-disk-repeats-task"))], ids=["disk", "none"]
-)
+@pytest.mark.parametrize("spills", [True, False], ids=["disk", "none"])
 def test_a_task_runs_once_although_keys_fill_shared_memory(tmp_path, spills):
+    class Archive(actors.Actor[dict]):
+        def copy(self, outbox: str, size: int) -> str:
+            with open(outbox, "a") as file:
+                file.write("copy\n")
+            return "x" * size
+
     @yr.task
-    def report(outbox):
+    def report(outbox, attachment):
         with open(outbox, "a") as file:
             file.write("mail\n")
-        return bytes(1 << 20)
+        return attachment + Archive.named("first").copy(outbox, 1 << 20).encode()
 
     values = {"shared_memory_num": 32, "ds_worker.spill_objects": spills}
     with Node(tmp_path, YR_PYTHON=sys.executable).start(values=values) as node, node.driver():
+        actors.register(Archive)
         with pytest.raises(yr.YRError, match="4202"):
             for number in range(1000):
                 yr.kv_write(f"page-{number}", bytes(200_000))
-        with contextlib.suppress(GetTimeoutError):
-            assert len(report.start(str(tmp_path / "outbox")).result(timeout=20)) == 1 << 20
-        assert (tmp_path / "outbox").read_text() == "mail\n"
+        run = report.start(str(tmp_path / "outbox"), bytes(1 << 20))
+        assert run.result(timeout=TIMEOUT) == bytes(1 << 20) + b"x" * (1 << 20)
+        assert (tmp_path / "outbox").read_text() == "mail\ncopy\n"

@@ -18,7 +18,7 @@ const (
 // Status is the state of a worker that its node reports to the holder.
 type Status uint8
 
-// If several statuses apply, the greatest is reported, except that OverShare comes last and Evicted follows Adopted.
+// If several statuses apply, the greatest is reported, except that OverShare and Waiting come last and Evicted follows Adopted.
 const (
 	Healthy    Status = iota
 	Reclaiming        // the worker is idle, and other work needs its resources
@@ -27,6 +27,7 @@ const (
 	Exited            // the process has exited
 	OverShare         // other work is entitled to the resources of the busy worker
 	Evicted           // the node stops the worker soon; see Workers.Evict
+	Waiting           // all its work has waited for other work for a second
 )
 
 // holderState is a node's view of who holds one of its workers.
@@ -38,6 +39,7 @@ type holderState struct {
 	reclaiming    bool          // the worker is idle, and other work needs its resources
 	overShareAt   time.Time     // when the node last asked for the busy worker
 	evicted       bool          // see Evicted
+	waits         bool          // see Waiting
 	fence         durable.Lease // the node's lease, which the worker must not outlive; 0 if unfenced
 }
 
@@ -74,6 +76,8 @@ func (s *holderState) status(holder string, draining bool) Status {
 		return Reclaiming
 	case s.lastHeartbeat.Before(s.overShareAt.Add(holderTimeout)):
 		return OverShare
+	case s.waits:
+		return Waiting
 	}
 	return Healthy
 }

@@ -81,6 +81,7 @@ type Member struct {
 	removeFromPool func()
 	retired        error // the cause; nil until retired
 	offered        bool
+	waits          bool // see Waiting
 	warm           bool // the worker has completed some work
 }
 
@@ -302,7 +303,7 @@ func (p *Pool[H]) monitor(m *Member, process Process) error {
 			return errEnded
 		}
 		p.workload.Do(func() {
-			m.status = status
+			m.setStatus(status)
 			if status == Adopted {
 				m.Release()
 			}
@@ -317,7 +318,7 @@ func (p *Pool[H]) started(h H, process Process) {
 		return
 	}
 	m.process, m.idleSince, m.startCost = process, now, now.Sub(m.Created)
-	m.status = process.Status()
+	m.setStatus(process.Status())
 	if m.status != Draining {
 		if at := slices.IndexFunc(p.Ready, func(old H) bool { return old.member().Draining() && old.member().Pins == 0 }); at >= 0 {
 			p.Ready[at].member().Retire()

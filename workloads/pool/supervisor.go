@@ -183,6 +183,9 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 	if err := sv.admit(ctx, s, cancel); err != nil {
 		return "", err
 	}
+	if err := s.Loan.check(s.Options.Memory); err != nil {
+		return "", err
+	}
 	j, releaseJob := sv.acquireJob(s)
 	client, err := j.client()
 	var in *yr.Instance
@@ -278,6 +281,7 @@ func (sv *supervisor) run() {
 	for wait, draining := pollTimeout, false; retry.Sleep(sv.ctx, wait); {
 		sv.mu.Lock()
 		wait = pollTimeout
+		sv.noteLenders()
 		for _, w := range sv.workers {
 			w.markOrphanIdle(time.Now())
 			sv.syncOffer(w)

@@ -41,6 +41,7 @@ type Agent interface {
 	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
 	Offer(instance core.ID, wanted func())
 	SetYielder(instance core.ID, yield func())
+	Lenders() []core.ID
 	SetShortage(key any, tenant core.Tenant, o *wirepb.Options, lacking func() int, ttl time.Duration)
 }
 
@@ -78,6 +79,7 @@ type Spec struct {
 	Term durable.Revision // the creator's ownership term
 	// Overcommit is the node to use if the cluster is full. Set it when the work that holds the resources is waiting for this worker.
 	Overcommit core.Node
+	Loan       Loan
 }
 
 // Record is the stored description through which a later owner finds a worker.
@@ -166,6 +168,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	o := &s.Options
 	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
 	o.Further, o.ServesOthers = ctx.Value(optionalKey{}).(bool) // only pools set it
+	o.Further = o.Further && s.Loan.Node == ""
 	options, err := o.Message()
 	if err != nil {
 		return r, err
@@ -182,6 +185,10 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if o.Overcommit {
 		place.Node = s.Overcommit
 	}
+	if place.Waits == "" || o.Overcommit {
+		s.Loan = Loan{}
+	}
+	place.Node = cmp.Or(s.Loan.Node, place.Node)
 	if place.Node == "" {
 		return r, place.NoRoom("no room")
 	}

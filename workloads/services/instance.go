@@ -26,6 +26,7 @@ type instance struct {
 	revision *revision
 	term     durable.Revision
 	spread   bool // prefer a node without other instances of the function
+	loan     pool.Loan
 
 	used      int         // slots held by requests and sessions
 	deadline  *time.Timer // limits how long a retired instance keeps running
@@ -45,7 +46,21 @@ func (q *requestQueue) newInstance() *instance {
 	v := q.v
 	v.instanceCount[q.key.Label]++
 	// A single instance is best placed on the node that has its queue.
-	return &instance{queue: q, revision: v.revision, term: v.s.owners.Cached(v.urn.Draft()).Term, spread: len(q.Ready)+len(q.Starting) > 0 || q.demand.Min > 1}
+	spread := len(q.Ready)+len(q.Starting) > 0 || q.demand.Min > 1
+	return &instance{queue: q, revision: v.revision, term: v.s.owners.Cached(v.urn.Draft()).Term, spread: spread, loan: q.loan()}
+}
+
+// stalledAfter is how long no request may have ended before a service borrows an instance.
+const stalledAfter = 3 * time.Second
+
+// loan returns where a service may borrow an instance, if all its instances wait for other work. That work may be waiting
+// for a queued request, but a request does not say who has sent it.
+func (q *requestQueue) loan() pool.Loan {
+	isStuck := func(in *instance) bool { return in.Waits() && in.SinceProgress(time.Now()) >= stalledAfter }
+	if len(q.waiting) == 0 || !q.IsStalled(isStuck) {
+		return pool.Loan{}
+	}
+	return pool.Loan{Node: q.Ready[len(q.Ready)-1].Record.Node, IsGuess: true}
 }
 
 // Start implements pool.Host.
@@ -54,7 +69,7 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec.Term = in.term
+	spec.Term, spec.Loan = in.term, in.loan
 	var h *host
 	for attempt := 1; h == nil; attempt++ {
 		if h, err = in.adoptOrStart(ctx, spec); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {

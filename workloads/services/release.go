@@ -37,7 +37,7 @@ func (rev *revision) group() string { return "services/" + url.PathEscape(rev.f.
 
 // digest is equal for interchangeable instances, regardless of their node and owner.
 func digest(s pool.Spec) string {
-	s.Job, s.Term, s.Overcommit = "", 0, ""
+	s.Job, s.Term, s.Overcommit, s.Loan = "", 0, "", pool.Loan{}
 	s.Options.Affinities = slices.DeleteFunc(slices.Clone(s.Options.Affinities), func(a yr.Affinity) bool { return !a.Required })
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // %+v prints empty and nil alike, and the registry does not distinguish them
 }

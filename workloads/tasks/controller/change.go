@@ -99,6 +99,9 @@ func (c *Controller) save(old, v *tasks.Invocation) {
 	if v.Ended != 0 || v.Outputs != old.Outputs {
 		c.store.afterCommit(func() { c.waiters.notify(v) })
 	}
+	if v.Ended != 0 {
+		c.awaited.forget(v.ID)
+	}
 }
 
 func openCount(v *tasks.Invocation) int {

@@ -39,6 +39,7 @@ type Controller struct {
 	inbox    chan func()
 	gcWake   chan struct{}
 	waiters  waiters
+	awaited  awaited
 	metrics  metrics
 
 	auditWanted  atomic.Bool  // the next collection begins with an audit
@@ -77,7 +78,7 @@ func (el *Elector) newController(ctx context.Context, shard Shard, term durable.
 		Reader: Reader{el.Records}, opt: el.Options, shard: shard, term: term, nextDue: dueAt(0), latestNow: math.MaxInt64,
 		inbox: make(chan func(), 1024), gcWake: make(chan struct{}, 1), metrics: newMetrics(), waiters: waiters{byID: map[tasks.ID][]*waiter{}},
 		workers: map[string]*worker{}, active: map[*queue]bool{}, running: map[tasks.ID]*tasks.Invocation{}, busy: slots{},
-		admittable: map[string]string{}, resent: map[string]tasks.Time{},
+		admittable: map[string]string{}, resent: map[string]tasks.Time{}, awaited: awaited{byID: map[tasks.ID]lender{}},
 		index: newListIndex(), changedHolders: map[tasks.ID]bool{}, nestedValues: map[string][]string{},
 	}
 	c.ctx, c.stop = context.WithCancelCause(ctx)
@@ -122,6 +123,7 @@ func (c *Controller) run() {
 			wake = time.Time{}
 			c.fireSchedules()
 			c.enforceTimeouts()
+			c.awaited.forgetExpired()
 		}
 		c.fireDue()
 		c.admit()

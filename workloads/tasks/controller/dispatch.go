@@ -21,14 +21,15 @@ func (c *Controller) dispatch(q *queue) {
 	target := pool.Target{IdleTimeout: idleTimeout, LastIdleTimeout: lastIdleTimeout}
 	q.retireOutdated()
 	if c.mayAssign(q) {
-		for _, w := range q.pool.Ready {
-			if w.Running() > 0 || c.busy.free(q) <= 0 || !q.fill() {
-				continue
-			}
-			if w.shared {
+		for i := 0; i < len(q.pool.Ready); i++ { // a borrowed worker may retire
+			switch w := q.pool.Ready[i]; {
+			case w.Running() > 0 || c.busy.free(q) <= 0 || !q.fill():
+			case w.lender != "":
+				c.assignAwaited(w)
+			case w.shared:
 				w.beginExchanges()
-			} else {
-				c.assign(w)
+			default:
+				c.assign(w, c.nextBatch(q, q.batchSize))
 			}
 		}
 		target.Start, target.Backlog = c.workersNeeded(q)
@@ -102,11 +103,11 @@ func (c *Controller) workersLacking(q *queue) int {
 	return min(c.busy.free(q), (len(q.head)+perWorker-1)/perWorker)
 }
 
-// assign records the next batch of attempts, and sends it to the worker after the commit.
-func (c *Controller) assign(w *worker) {
+// assign records a batch of attempts, and sends it to the worker after the commit.
+func (c *Controller) assign(w *worker, batch []*tasks.Invocation) {
 	q := w.q
 	var next []*tasks.Invocation
-	for _, v := range c.nextBatch(q, q.batchSize) {
+	for _, v := range batch {
 		if v.MustStop(&q.function.Policy, c.now) != "" {
 			c.change(v, noEvent)
 		} else {

@@ -32,6 +32,7 @@ type Launch struct {
 	Key        string // authenticates the host's reports
 	Term       durable.Revision
 	Overcommit yr.Node // the node to use if the cluster is full; if empty, the host waits for capacity
+	Lender     yr.Node // the node whose waiting workers lend their resources if the cluster is full
 	Shared     bool    // start a SharedHost, unless the node is too old for that
 }
 

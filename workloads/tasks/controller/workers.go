@@ -29,6 +29,7 @@ type worker struct {
 	key        string
 	orphan     *Orphan // set if the worker is adopted from an earlier controller
 	overcommit yr.Node // see Launch.Overcommit
+	lender     yr.Node // see Launch.Lender
 
 	newerSecrets string // those of its queue when it was started; empty if it is adopted
 
@@ -52,6 +53,9 @@ func (c *Controller) newWorker(q *queue, key string) *worker {
 func (c *Controller) addWorker(q *queue) *worker {
 	w := c.newWorker(q, KeyPrefix+rand.Text())
 	w.overcommit, w.newerSecrets = c.blockedParent(q), q.newerSecrets
+	if w.overcommit == "" {
+		w.lender = c.lenderFor(q)
+	}
 	return w
 }
 
@@ -95,8 +99,8 @@ func (w *worker) Start(ctx context.Context) (_ pool.Process, err error) {
 	} else {
 		host, err = c.opt.Hosts.Start(ctx, Launch{
 			Function: withSecrets(w.q.function, w.newerSecrets), Code: code.Value,
-			Key: w.key, Term: c.term, Overcommit: w.overcommit,
-			Shared: w.q.function.Policy.WorkerConcurrency > 1,
+			Key: w.key, Term: c.term, Overcommit: w.overcommit, Lender: w.lender,
+			Shared: w.q.function.Policy.WorkerConcurrency > 1 && w.lender == "",
 		})
 	}
 	if err == nil {

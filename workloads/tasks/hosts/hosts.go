@@ -132,7 +132,7 @@ func create(ctx context.Context, l controller.Launch, start starter) (*pool.Work
 	w, err := start(ctx, pool.Spec{
 		Tenant: e.Tenant, Python: e.Interpreter, CodePaths: e.CodePaths, Env: e.Variables,
 		Language: yr.Python, Module: "yr._tasks.host", Class: "Host", Args: []any{l.Function, l.Code, l.Key}, Options: o,
-		Term: l.Term, Overcommit: l.Overcommit,
+		Term: l.Term, Overcommit: l.Overcommit, Loan: pool.Loan{Node: l.Lender},
 	})
 	return w, pool.AsLoadError(err)
 }

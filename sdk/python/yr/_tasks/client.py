@@ -66,6 +66,12 @@ def blocking() -> Any:
     return (getattr(current(), "blocking", None) or contextlib.nullcontext)()
 
 
+def lender() -> dict[str, str]:
+    """Return the field of a wait that lets the awaited tasks borrow this process's resources, if it has any."""
+    runtime = None if local else current()
+    return {"worker_on": runtime.node} if runtime and runtime.blocking else {}
+
+
 def get(path: str, **query: Any) -> Any:
     """Send a GET request."""
     return local("GET", path, query) if local else _request("GET", f"{path}?{urlencode(query)}", None, RETRY_TIMEOUT)

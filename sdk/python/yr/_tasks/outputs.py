@@ -33,7 +33,8 @@ async def poll(id: str) -> Any:
         return decode([id], None)[0]
     backoff = Backoff(0.005, 0.5, factor=1.2)  # short requests, so that many runs share a loop's few threads
     with client.blocking():
-        while not (ended := await asyncio.to_thread(client.post, "/wait", {"ids": [id], "seconds": 0.01})):
+        request = {"ids": [id], "seconds": 0.01, **client.lender()}
+        while not (ended := await asyncio.to_thread(client.post, "/wait", request)):
             await asyncio.sleep(backoff.next())
     return values.loads(_outputs(ended)[0])
 
@@ -86,9 +87,8 @@ def _wait(ids: list[str], left: float) -> Any:
         text = f"waiting for task {ids[0]} would block all tasks of this worker; use `await run` or yr.tasks.join"
         raise YRValueError(errors.INVALID, message=text)
     try:
-        return client.post(
-            "/wait", {"ids": ids, "seconds": min(left, LONG_POLL)}, min(left + _SLACK, client.RETRY_TIMEOUT)
-        )
+        request = {"ids": ids, "seconds": min(left, LONG_POLL), **client.lender()}
+        return client.post("/wait", request, min(left + _SLACK, client.RETRY_TIMEOUT))
     except Away:
         if left + _SLACK > client.RETRY_TIMEOUT:
             raise

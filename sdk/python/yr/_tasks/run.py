@@ -100,7 +100,8 @@ class Run(Handle, Generic[R]):
         seen = 0
         while True:
             with client.blocking():
-                response = client.post("/wait", {"ids": [self.id], "seconds": LONG_POLL, "outputs": seen})
+                request = {"ids": [self.id], "seconds": LONG_POLL, "outputs": seen, **client.lender()}
+                response = client.post("/wait", request)
             for now in response:
                 if now["state"] not in _OPEN:
                     return
