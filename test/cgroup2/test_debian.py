@@ -52,10 +52,11 @@ def surroundings():
         registry.shutdown()
 
 
-def follow_the_guide(user, start=START):
+def follow_the_guide(user, start=START, tls=0):
     guide = Path("sandboxes.md").read_text()
     commands, program = (re.search(f"```{kind}\n(.*?)```", guide, re.DOTALL)[1] for kind in ("bash", "python"))
     assert START in commands
+    commands = commands.replace("YR_TLS=0", f"YR_TLS={tls}")
     script = f"trap {shlex.quote(DIAGNOSE)} ERR\n{commands.replace(START, start)}yr doctor\n"
     printed = login(user, script + "\n".join(f"python -c {shlex.quote(text)}" for text in (program, LIMITS)))
     for runtime in "runc", "crun", "runsc":
@@ -75,7 +76,7 @@ def cgroup(pid):
 def test_under_the_packaged_unit():
     try:
         wait = "timeout 120 sh -c 'until yr health 2>/dev/null; do sleep 3; done'"
-        follow_the_guide("root", f"systemctl enable --now yuanrong; {wait}")
+        follow_the_guide("root", f"systemctl enable --now yuanrong; {wait}", tls=1)
         assert cgroup(daemon()) == "0::/system.slice/yuanrong.service/yr-node\n"
         assert Path(f"/proc/{daemon()}").owner() == "yuanrong"
     finally:
