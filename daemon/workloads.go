@@ -6,6 +6,7 @@ import (
 
 	"yr/pkg/functions"
 	"yr/pkg/yr"
+	"yr/store"
 	"yr/workloads/applications"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
@@ -21,8 +22,8 @@ func (d *Daemon) openWorkloads(ctx context.Context, registered *functions.Regist
 	}
 	d.secrets = &applications.Snapshots{Records: d.records}
 	options := pool.Options{
-		Instances: d.agent.Instances,
-		Member:    d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: d.secrets.Values,
+		Instances: d.agent.Instances, FreeMemory: store.Headroom,
+		Member: d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: d.secrets.Values,
 		Restrict: applications.Placement{Member: d.owner, SharedDir: d.plan.Settings.WorkerEnv["YR_APPS_DIR"] != ""}.Restrict,
 		Locate: func(ctx context.Context, node yr.Node) (string, error) {
 			n, err := d.client.LocateNode(ctx, node)

@@ -1,8 +1,8 @@
 package yr
 
 import (
-	"fmt"
 	"cmp"
+	"fmt"
 	"time"
 )
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	core "yr/pkg/yr"
-	"yr/store"
 )
 
 // Loan lets a worker borrow the resources of the tenant's waiting workers, if the cluster is full. The zero value does not.
@@ -18,11 +17,11 @@ type Loan struct {
 }
 
 // check runs on the lending node.
-func (l Loan) check(memoryMB float64) error {
-	if !l.IsGuess {
+func (l Loan) check(memoryMB float64, freeMemory func() (uint64, bool)) error {
+	if !l.IsGuess || freeMemory == nil {
 		return nil
 	}
-	if free, ok := store.Headroom(); ok && float64(free>>20) < memoryMB {
+	if free, ok := freeMemory(); ok && float64(free>>20) < memoryMB {
 		return core.E("start a worker", core.ResourceNotEnough, "node %s has only %d MB of memory left", l.Node, free>>20)
 	}
 	return nil

@@ -9,8 +9,8 @@ import (
 )
 
 func TestOnlyAGuessedLoanNeedsMemoryThatIsReallyFree(t *testing.T) {
-	const petabyteMB = 1 << 30
-	require.NoError(t, Loan{Node: "a"}.check(petabyteMB))
-	require.NoError(t, Loan{Node: "a", IsGuess: true}.check(1))
-	require.ErrorIs(t, Loan{Node: "a", IsGuess: true}.check(petabyteMB), core.ResourceNotEnough)
+	oneGiB := func() (uint64, bool) { return 1 << 30, true }
+	require.NoError(t, Loan{Node: "a"}.check(1025, oneGiB))
+	require.NoError(t, Loan{Node: "a", IsGuess: true}.check(1024, oneGiB))
+	require.ErrorIs(t, Loan{Node: "a", IsGuess: true}.check(1025, oneGiB), core.ResourceNotEnough)
 }

@@ -183,7 +183,7 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 	if err := sv.admit(ctx, s, cancel); err != nil {
 		return "", err
 	}
-	if err := s.Loan.check(s.Options.Memory); err != nil {
+	if err := s.Loan.check(s.Options.Memory, sv.opt.FreeMemory); err != nil {
 		return "", err
 	}
 	j, releaseJob := sv.acquireJob(s)

@@ -51,6 +51,8 @@ type Options struct {
 	Restrict func(context.Context, *Spec)
 	// Admit may refuse a worker on the node that would start it. It may be nil.
 	Admit func(context.Context, *Spec) error
+	// FreeMemory returns the bytes that this machine has left, if that is known. It may be nil.
+	FreeMemory func() (bytes uint64, ok bool)
 
 	Member  *ownership.Member
 	Agent   Agent

@@ -149,7 +149,7 @@ func (s *Session) openToRead(ctx context.Context, p yr.Place) (*Segment, error) 
 	if !s.options.CopiesFiles || cannotShrink(fd) {
 		return s.mapDescriptor(fd, id, false)
 	}
-	file := os.NewFile(uintptr(fd), "segment") //nolint:gosec // not negative
+	file := os.NewFile(uintptr(fd), "segment")
 	defer file.Close()
 	g := &Segment{maps: s.maps, bytes: make([]byte, p.Length), start: p.Offset, isCopy: true, uses: 1}
 	if _, err := file.ReadAt(g.bytes, int64(p.Offset)); err != nil { //nolint:gosec // below 2^63

@@ -78,7 +78,7 @@ type arguments struct {
 func (os *objects) inlineMaxOfCall() uint64 {
 	os.mu.Lock()
 	defer os.mu.Unlock()
-	return min(inlineArguments, queuedArguments/uint64(max(1, os.calls))) //nolint:gosec // positive
+	return min(inlineArguments, queuedArguments/uint64(max(1, os.calls)))
 }
 
 // post sends what add makes of the arguments, which are an object if they have more than inlineMax bytes. add is called
