@@ -266,9 +266,11 @@ class Node:
         """Kills every process of the node."""
         self.running = False
         os.kill(self.supervisor, signal.SIGSTOP)  # or it would restart the daemon
+        lock_holders = [*filter(_is_daemon, _children(self.supervisor)), self.supervisor]
         for pid in [*_descendants(self.supervisor), self.supervisor]:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
+        until(lambda: all(map(_has_ended, lock_holders)))  # or the next start could find the data directory locked
 
 
 def _is_daemon(pid: int) -> bool:
@@ -282,6 +284,14 @@ def _is_running(pid: int) -> bool:
     with contextlib.suppress(OSError):
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] not in "TZX"
     return False
+
+
+def _has_ended(pid: int) -> bool:
+    """Whether a process has closed its files: it is gone, or a zombie without further threads."""
+    with contextlib.suppress(OSError):
+        status = Path(f"/proc/{pid}/status").read_text()
+        return "State:\tZ" in status and "Threads:\t1\n" in status
+    return True
 
 
 def _children(pid: int) -> list[int]:
