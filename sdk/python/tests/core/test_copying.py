@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import _thread
+import ctypes
 import mmap
 import os
 from pathlib import Path
@@ -37,7 +38,7 @@ def test_cold_pages_get_every_byte_and_no_other_changes(offset):
 
 def test_huge_pages_take_no_memory_outside_the_range():
     size, offset = 32 << 20, (2 << 20) + 64
-    fd = os.memfd_create("segment")
+    fd = ctypes.CDLL(None).memfd_create(b"segment", 0)  # conda-forge's Pythons lack os.memfd_create
     try:
         os.ftruncate(fd, size)
         mapping = Mapping(fd, size, True)

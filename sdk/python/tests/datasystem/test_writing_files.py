@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Iterator
 from typing import Any, Callable
-from unittest import mock
+from unittest import TestCase, mock
 
 import fsspec
 import pytest
@@ -102,12 +102,14 @@ def test_an_exit_is_a_failure_by_its_status(fs: YrFileSystem, status: int, expec
 
 
 @pytest.mark.parametrize("compression", [None, "gzip"])
-def test_an_unclosed_file_is_discarded(fs: YrFileSystem, compression: Any, caplog: Any) -> None:
-    fs.open("file", "wb", compression=compression).write(b"new")
-    fs.open("file", "w", compression=compression).write("new")
-    gc.collect()
+def test_an_unclosed_file_is_discarded(fs: YrFileSystem, compression: Any) -> None:
+    # Before pytest 9, caplog misses the records of a logger that does not propagate, as after `yr.init`.
+    with TestCase().assertLogs("yr.adapters.fsspec") as logs:
+        fs.open("file", "wb", compression=compression).write(b"new")
+        fs.open("file", "w", compression=compression).write("new")
+        gc.collect()
     assert fs.cat("file") == b"old"
-    assert caplog.text.count("never closed") == 2
+    assert str(logs.output).count("never closed") == 2
 
 
 @pytest.mark.edition("")

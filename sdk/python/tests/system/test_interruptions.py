@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import random
 import signal
+import sys
 import threading
 import time
 
@@ -76,6 +77,7 @@ def spin_until(filled):
         pass
 
 
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons run signal handlers inside our steps")
 @pytest.mark.parametrize("seed", range(2))
 def test_a_time_limit_ends_a_step_and_nothing_else(connected, cluster, seed):
     chance = random.Random(seed)
