@@ -114,9 +114,9 @@ class Starter:
         submit = ("job", "submit", *options, "--", "python", *MAIN[1:], *place, given.decode())
 
         def result() -> Any:
+            submitted.result()
             if self.work.cancelled:
                 raise RuntimeError(command(place, "job", "status", place.name))
-            submitted.result()
             value = bytes(yr.kv_read(place.name, 0))
             yr.kv_del(place.name)
             return value
