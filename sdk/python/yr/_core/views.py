@@ -185,7 +185,15 @@ os.register_at_fork(before=_before_fork, after_in_child=_open_sessions.clear)
 
 def _open_pagemap(*key: int) -> Descriptor:
     """Open this process's pagemap. It is cached by pid, because a forked child needs its own."""
-    return Descriptor(os.open("/proc/self/pagemap", os.O_RDONLY))
+    pagemap, opened = Descriptor(), []  # type: ignore[var-annotated]
+    try:
+        # No signal handler can run between the call and the list, so its exception loses no descriptor.
+        opened += map(os.open, ("/proc/self/pagemap",), (os.O_RDONLY,))
+        pagemap.take(opened[0])
+    finally:
+        if opened and pagemap.fd < 0:
+            os.close(opened[0])
+    return pagemap
 
 
 def _keep(table: OrderedDict[Any, Any], key: Any, entry: Any, most: int) -> None:
