@@ -128,13 +128,13 @@ def stages() -> list[Stage]:
         side_by_side(
             "long-targets",
             2,
-            (70, mixed),  # seven seeds; one was measured
+            (62, mixed),  # measured
             (10, make("soak-mixed", read_go_text, "SEEDS=1", needs=mixed.needs)),  # measured
-            (45, make("test-pythons", read_pytest, needs=pythons)),
-            (25, make("test-ray", read_pytest, needs=[*BUILD, *setup("ray")])),
-            (15, make("test-cgroup2", read_pytest, needs=[*BUILD, *setup("containers", "qemu")])),
-            (12, make("test-containers", read_pytest, needs=containers).with_last_release()),
-            (10, make("test-llm", read_pytest, needs=[*BUILD, *setup("llm")])),
-            (8, make("test-devices", read_pytest_runs, needs=[*cpp, *setup("nixl")]).with_last_release()),
+            (50, make("test-pythons", read_pytest, needs=pythons)),  # measured
+            (45, make("test-ray", read_pytest, needs=[*BUILD, *setup("ray")])),
+            (7, make("test-cgroup2", read_pytest, needs=[*BUILD, *setup("containers", "qemu")])),  # measured
+            (6, make("test-containers", read_pytest, needs=containers).with_last_release()),  # measured
+            (21, make("test-llm", read_pytest, needs=[*BUILD, *setup("llm")])),  # measured
+            (5, make("test-devices", read_pytest_runs, needs=[*cpp, *setup("nixl")]).with_last_release()),  # measured
         ),
     ]
