@@ -36,7 +36,9 @@ RELEASE = build/releases/$(shell git rev-parse --short=7 $(REF))
 bench-against: build ## the workloads of bench on this checkout and on another commit, in turns (REF=COMMIT, or the last release; ARGS as for bench)
 	$(MAKE) -s $(RELEASE)/build/yr
 	cp sdk/python/yr/_bench/*.py $(RELEASE)/sdk/python/yr/_bench/ # both sides run today's workloads
-	PYTHONPATH=$(CURDIR)/sdk/python YR_BINARY=$(CURDIR)/build/yr $(PYTHON) bench/peers/against.py --other $(CURDIR)/$(RELEASE) $(ARGS)
+	@# Both sides have the other commit's newest edition, because it does not know a later one.
+	YR_EDITION=$$(sed -n 's/^editions = .*"\(.*\)"]/\1/p' $(RELEASE)/pkg/edition/editions.toml 2>/dev/null) \
+		PYTHONPATH=$(CURDIR)/sdk/python YR_BINARY=$(CURDIR)/build/yr $(PYTHON) bench/peers/against.py --other $(CURDIR)/$(RELEASE) $(ARGS)
 
 .PHONY: bench-counters
 bench-counters: build ## durable counters and locks from Python, beside etcd (ARGS="own-locks --only yr --clients 1")
