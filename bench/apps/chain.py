@@ -1,4 +1,4 @@
-"""Chains of arrays, in which every stage is started for all chains before the next, so the arrays must go to disk."""
+"""Chains of arrays, in which every stage is started for all chains before the next, and does not fit the store."""
 
 from __future__ import annotations
 
