@@ -7,18 +7,70 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"yr/cli"
+	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/config"
 )
 
 func (a *app) configCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "config",
-		Short: "Show configuration",
+		Short: "Show configuration, and change the settings that the cluster stores",
 		Args:  noArgs,
 		RunE:  func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(a.configDump(), a.configTemplate())
+	c.AddCommand(a.configDump(), a.configTemplate(), a.configShow(), a.configSet(), a.configReset())
 	return c
+}
+
+func (a *app) configShow() *cobra.Command {
+	var t target
+	return a.formatFlag(targetFlags(&cobra.Command{
+		Use:   "show",
+		Short: "List the settings that the cluster stores",
+		Args:  noArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.ask(&t, func(at *client.Client) error { return cli.ShowSettings(c.Context(), at, a.out) })
+		},
+	}, &t))
+}
+
+func (a *app) configSet() *cobra.Command {
+	return a.changeSettings(&cobra.Command{
+		Use:   "set KEY=VALUE...",
+		Short: "Change settings that the cluster stores",
+		Long: `Change settings that the cluster stores. Each KEY=VALUE is TOML, as for -s. From
+then on, the group of that key takes precedence over the configuration of every node.`,
+		Example: `  yr config set 'values.backup.dir="/backup"' values.backup.keep=48
+  yr config set 'values.backup.dir=""'     take no more backups`,
+	}, func(args []string) (httpapi.SettingsChange, error) {
+		tree, err := config.ParseSet(args)
+		return httpapi.SettingsChange{Set: config.Flatten(tree)}, err
+	})
+}
+
+func (a *app) configReset() *cobra.Command {
+	return a.changeSettings(&cobra.Command{
+		Use:     "reset GROUP...",
+		Short:   "Delete groups of stored settings, so that each node's own configuration applies",
+		Example: `  yr config reset backups`,
+	}, func(args []string) (httpapi.SettingsChange, error) { return httpapi.SettingsChange{Reset: args}, nil })
+}
+
+func (a *app) changeSettings(c *cobra.Command, parse func([]string) (httpapi.SettingsChange, error)) *cobra.Command {
+	var t target
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return usagef("say what to change: yr config %s", c.Use)
+		}
+		change, err := parse(args)
+		if err != nil {
+			return usageError{err}
+		}
+		return a.ask(&t, func(at *client.Client) error { return cli.ChangeSettings(c.Context(), at, change, a.out) })
+	}
+	return a.formatFlag(targetFlags(c, &t))
 }
 
 func (a *app) configDump() *cobra.Command {

@@ -4,12 +4,15 @@ import (
 	"context"
 	"io"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
 	"yr/master/backup"
 	"yr/pkg/backupset"
+	"yr/pkg/config"
 	"yr/pkg/secrets"
 	"yr/pkg/yr"
 )
@@ -52,30 +55,13 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool, base 
 	})
 }
 
-// scheduleBackups starts the scheduled backups of a master, if the settings ask for them.
+// scheduleBackups runs the scheduled backups of a master, and begins anew whenever their settings change.
 func (d *Daemon) scheduleBackups() error {
-	s := &d.plan.Settings.Backups
-	if d.masters == nil || d.plan.Temporary || s.Dir == "" && s.Bucket.Name == "" {
+	if d.masters == nil || d.plan.Temporary {
 		return nil
 	}
-	var storage backupset.Storage = backupset.Directory(s.Dir)
-	if s.Dir == "" {
-		bucket, err := backup.NewBucket(s.Bucket)
-		if err != nil {
-			return yr.E("schedule backups", yr.ParamInvalid, "%v; values.backup.obs_endpoint is HOST or HOST:PORT", err)
-		}
-		storage, d.closers = bucket, append(d.closers, closer{"bucket of backups", bucket.Close})
-	}
-	d.backups.schedule = &backup.Schedule{
-		Storage: storage, Interval: s.Interval, Keep: s.Keep, Now: d.host.WallClock,
-		Leads: func() bool {
-			_, leads := leadership{d.masters}.Leading()
-			return leads
-		},
-		Write: func(ctx context.Context, w io.Writer, base backupset.Base) error {
-			return d.writeBackup(ctx, w, false, base)
-		},
-		Failed: func(err error) { logf("the scheduled backup failed: %v", err) },
+	if _, err := backup.NewStorage(d.settings.get().Backups); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -83,8 +69,10 @@ func (d *Daemon) scheduleBackups() error {
 		defer close(ended)
 		select {
 		case <-d.masters.ready: // the cluster's ID is known
-			d.backups.schedule.Run(ctx, d.peers.Cluster())
 		case <-ctx.Done():
+		}
+		for ctx.Err() == nil {
+			d.runSchedule(ctx, d.settings.get().Backups)
 		}
 	}()
 	d.closers = append(d.closers, closer{"scheduled backups", func(ctx context.Context) error {
@@ -99,14 +87,62 @@ func (d *Daemon) scheduleBackups() error {
 	return nil
 }
 
-// scheduledBackups reports on the schedule of backups, which is nil if this node takes none.
-type scheduledBackups struct{ schedule *backup.Schedule }
+// runSchedule returns when ctx ends, or the settings of backups are no longer s.
+func (d *Daemon) runSchedule(ctx context.Context, s config.Backups) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	storage, err := backup.NewStorage(s)
+	if err != nil {
+		logf("no backups are scheduled: %v", err)
+	}
+	if storage != nil {
+		schedule := &backup.Schedule{
+			Storage: storage, Interval: s.Interval, Keep: s.Keep, Now: d.host.WallClock,
+			Leads: func() bool {
+				_, leads := leadership{d.masters}.Leading()
+				return leads
+			},
+			Write: func(ctx context.Context, w io.Writer, base backupset.Base) error {
+				return d.writeBackup(ctx, w, false, base)
+			},
+			Failed: func(err error) { logf("the scheduled backup failed: %v", err) },
+		}
+		d.backups.schedule.Store(schedule)
+		defer d.backups.schedule.Store(nil)
+		var running sync.WaitGroup
+		running.Go(func() { schedule.Run(ctx, d.peers.Cluster()) })
+		defer storage.Close()
+		defer running.Wait()
+		defer cancel()
+	}
+	for ctx.Err() == nil && d.settings.get().Backups == s {
+		select {
+		case <-d.settings.changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// checkBackupStorage fails if no master could use these settings. It makes no request.
+func checkBackupStorage(values config.Values) error {
+	var s config.Settings
+	err := s.Inherit(config.Groups{config.BackupsGroup: values})
+	if err == nil {
+		_, err = backup.NewStorage(s.Backups)
+	}
+	return err
+}
+
+// scheduledBackups reports on the schedule of backups, which is nil while this node takes none.
+type scheduledBackups struct {
+	schedule atomic.Pointer[backup.Schedule]
+}
 
 func (b *scheduledBackups) status() (status backup.Status, ok bool) {
-	if b.schedule == nil {
-		return status, false
+	if schedule := b.schedule.Load(); schedule != nil {
+		return schedule.Status()
 	}
-	return b.schedule.Status()
+	return status, false
 }
 
 func (b *scheduledBackups) findings() []yr.Finding {
@@ -122,14 +158,15 @@ func (b *scheduledBackups) findings() []yr.Finding {
 	}
 	return []yr.Finding{{
 		Check: "backups", Problem: true, Found: "the scheduled backup failed: " + status.Failure.Error(),
-		Advice: "check the settings in [values.backup]; the master tries again every minute",
+		Advice: "check the settings that `yr config show` lists; the master tries again every minute",
 	}}
 }
 
 // metrics exist only on the leader, so that a former leader reports no stale age.
 func (b *scheduledBackups) metrics() ([]*dto.MetricFamily, error) {
+	schedule := b.schedule.Load()
 	status, ok := b.status()
-	if !ok {
+	if !ok || schedule == nil {
 		return nil, nil
 	}
 	r := prometheus.NewRegistry()
@@ -138,7 +175,7 @@ func (b *scheduledBackups) metrics() ([]*dto.MetricFamily, error) {
 	}
 	gauge("yr_backup_age_seconds", "Age of the newest complete scheduled backup; +Inf if there is none.",
 		status.AgeSeconds)
-	gauge("yr_backup_interval_seconds", "Configured time between two scheduled backups.", b.schedule.Interval.Seconds())
+	gauge("yr_backup_interval_seconds", "Configured time between two scheduled backups.", schedule.Interval.Seconds())
 	gauge("yr_backup_incomplete_applications", "Applications of which the last scheduled backup lacks present files.",
 		float64(status.Incomplete))
 	return r.Gather()

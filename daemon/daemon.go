@@ -83,6 +83,7 @@ type Daemon struct {
 	identity   string // of the data directory
 	membership membershipFile
 	edition    clusterEdition
+	settings   *clusterSettings
 	waiting    startWait
 	binder     binder
 
@@ -168,6 +169,7 @@ func New(o Options) *Daemon {
 	d.clock = &clustertime.Clock{Wall: o.Host.WallClock, Uptime: o.Host.Uptime}
 	d.membership = membershipFile{plan: o.Plan}
 	d.edition.d = d
+	d.settings = newClusterSettings(d)
 	d.removals = newTenantRemovals(d)
 	d.waiting = startWait{plan: o.Plan, notify: o.Notify}
 	d.binder = binder{plan: o.Plan, child: d.child, warn: d.warn, onClose: func(c closer) { d.closers = append(d.closers, c) }}
@@ -249,6 +251,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err := d.join(ctx, logs); err != nil {
 		return err
 	}
+	if err := d.unlessFailed(ctx, d.settings.open); err != nil {
+		return err
+	}
 	if err := d.edition.open(); err != nil {
 		return err
 	}
@@ -306,6 +311,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	beyond, err := d.openSecondLevel(ctx)
 	if err != nil {
+		return err
+	}
+	if err := d.unlessFailed(ctx, d.settings.publish); err != nil {
 		return err
 	}
 	finished, err := d.mapKeptMemory("finished-calls", calls.FinishedSize)
@@ -395,7 +403,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Source: gatewaySource{d.agent, d}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Ring: d.keyring.Ring, Credentials: d.gatewayCredentials(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
-		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent, Edition: &d.edition,
+		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent, Edition: &d.edition, Settings: d.settings,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,
 		HasPython: func(ctx context.Context, version string) bool {
 			return launcher.Match(ctx, yr.DefaultTenant, "python", "", version) != "python"+version

@@ -16,7 +16,6 @@ import (
 	"yr/pkg/edition"
 	"yr/pkg/session"
 	"yr/pkg/userns"
-	"yr/pkg/yr"
 )
 
 // clusterEdition implements gateway.Edition.
@@ -103,13 +102,8 @@ func (c *clusterEdition) chooseBucketScheme() error {
 	}
 	if p.JoinedEdition == "" {
 		p.JoinedEdition = cmp.Or(c.Current(), edition.Oldest)
-		stored, err := session.ReadPlan(p.Dir.Plan()) // the daemon has changed other fields of p
-		if err == nil {
-			stored.JoinedEdition = p.JoinedEdition
-			err = stored.Rewrite()
-		}
-		if err != nil {
-			return yr.Wrap("store the session's edition", yr.DiskFailed, err)
+		if err := c.d.changePlan(func(stored *session.Plan) { stored.JoinedEdition = p.JoinedEdition }); err != nil {
+			return err
 		}
 	}
 	if p.JoinedEdition.Has(edition.BucketHTTPS) {

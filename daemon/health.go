@@ -80,6 +80,7 @@ func (d *Daemon) health() yr.Health {
 	h.Findings = append(h.Findings, d.shareFindings()...)
 	h.Findings = append(h.Findings, d.poolFindings()...)
 	h.Findings = append(h.Findings, d.counterFindings()...)
+	h.Findings = append(h.Findings, d.settings.findings()...)
 	h.Findings = append(h.Findings, d.backups.findings()...)
 	h.Findings = append(h.Findings, d.restored.findings()...)
 	h.Findings = append(h.Findings, certs.Check(d.plan.Settings.Certificates(), time.Now())...)

@@ -12,6 +12,7 @@ import (
 
 	"yr/master/pools"
 	"yr/master/pools/provider"
+	"yr/pkg/config"
 	"yr/pkg/yr"
 )
 
@@ -19,9 +20,12 @@ const poolMetricsTimeout = 2 * time.Second
 
 func (d *Daemon) newPools(log zerolog.Logger) *pools.Controller {
 	s := &d.plan.Settings
-	o := pools.Options{Pools: s.Pools, NewProvider: d.host.Provider, Log: log}
-	if d.plan.Temporary { // it reads the machine's configuration too, but no other machine can join it
-		o.Pools = nil
+	o := pools.Options{NewProvider: d.host.Provider, Log: log}
+	o.Pools = func() []config.Pool {
+		if d.plan.Temporary { // it reads the machine's configuration too, but no other machine can join it
+			return nil
+		}
+		return d.settings.get().Pools
 	}
 	if o.NewProvider == nil {
 		o.NewProvider = provider.New

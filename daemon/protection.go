@@ -55,10 +55,10 @@ func (d *Daemon) tenantOptions(env []string, sdk string) (launch.Tenants, error)
 
 // privatePaths lists the places that have the node's credentials, or data of any tenant.
 func (d *Daemon) privatePaths() []string {
-	dir, s := d.plan.Dir, &d.plan.Settings
+	dir, s, current := d.plan.Dir, &d.plan.Settings, d.settings.get()
 	paths := []string{
 		s.DataDir, dir.Logs(), dir.Run(), dir.SocketDir(), filepath.Dir(dir.TenantSocketDir("")), filepath.Dir(dir.Config()),
-		s.Packages.Dir, s.WorkerEnv["YR_APPS_DIR"], s.Backups.Dir, s.SecondLevel.Dir,
+		s.Packages.Dir, s.WorkerEnv["YR_APPS_DIR"], d.settings.own.Backups.Dir, current.Backups.Dir, current.SecondLevel.Dir,
 		filepath.Join(s.Spill.Dir, spillDir), filepath.Join(s.Spill.SharedDir, spillDir),
 		s.TLS.KeyFile, s.EtcdTLS.KeyFile, s.FrontendTLS.KeyFile, s.MetaTLS.KeyFile,
 		"/etc/yuanrong", "/run/secrets", "/var/run/secrets",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/edition"
 	"yr/store/secondlevel"
@@ -35,6 +36,9 @@ func (d *Daemon) openSecondLevel(ctx context.Context) (secondlevel.Level, error)
 	err = d.open(ctx, "second level", d.second)
 	if err != nil && s.SecondLevel.Bucket.HTTPS && s.LeavesToEdition(edition.BucketHTTPS) {
 		err = fmt.Errorf("%w\nThe edition turns HTTPS on; if the bucket has none, set ds_worker.args.obs_https_enabled=false", err)
+	}
+	if err != nil && d.settings.inherited[config.SecondLevelGroup] != nil {
+		err = fmt.Errorf("%w\nThis node takes that place from the cluster's settings, which `yr config show` lists", err)
 	}
 	return d.second, err
 }

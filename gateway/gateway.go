@@ -119,6 +119,8 @@ type Options struct {
 
 	Edition Edition // nil: the node has the oldest defaults, and no routes about editions
 
+	Settings Settings // nil: the node has no routes about the cluster's settings
+
 	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
 	Endpoint  httpapi.Endpoint
 	LogDir    string
@@ -380,6 +382,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	scheduler.New(views).Register(mux)
 	g.registerPools(mux)
 	g.registerEdition(mux)
+	g.registerSettings(mux)
 	g.registerCredentials(mux)
 	g.frontend.Register(mux)
 	ofServices := prometheus.NewRegistry()

@@ -50,7 +50,7 @@ type section struct {
 func sections() []section {
 	return []section{
 		{"Tokens and tenants", slices.Concat(accessRows(), tenantRows(), credentialRows())},
-		{"Nodes and the cluster", slices.Concat(clusterRows(), poolRows(), editionRows())},
+		{"Nodes and the cluster", slices.Concat(clusterRows(), poolRows(), editionRows(), settingsRows())},
 		{"Running work", workRows()},
 		{"Services", serviceRows()},
 		{"Applications", applicationRows()},

@@ -30,16 +30,8 @@ type storedBackup struct {
 }
 
 func (cl cluster) newestBackup(ctx context.Context) (b storedBackup, err error) {
-	s := &cl.settings.Backups
-	switch {
-	case s.Dir != "":
-		b.storage = backupset.Directory(s.Dir)
-	case s.Bucket.Name != "":
-		if b.storage, err = backup.NewBucket(s.Bucket); err != nil {
-			return b, err
-		}
-	default:
-		return b, nil
+	if b.storage, err = backup.NewStorage(cl.settings.Backups); b.storage == nil {
+		return b, err
 	}
 	membership, err := datadir.ReadMembership(cl.settings.DataDir)
 	if err != nil {
@@ -78,7 +70,7 @@ func (cl cluster) checkBackups(ctx context.Context, c check) error {
 	isOverdue := b.name == "" || age > max(2*s.Interval, time.Minute)
 	switch {
 	case b.storage == nil:
-		c.add(problem, "this master has no schedule of backups", `start every master with -s 'values.backup.dir="/backup"', or name a bucket`)
+		c.add(problem, "the cluster has no schedule of backups", `run yr config set 'values.backup.dir="/backup"', or name a bucket`)
 	case isOverdue && leader != cl.name && s.Dir != "": // the masters need not share the directory
 		c.add(warning, s.Dir+" has no recent backup on this master", fmt.Sprintf("run this command on the leader, %s, which takes them", leader))
 	case isOverdue:

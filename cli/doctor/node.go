@@ -113,6 +113,9 @@ func running(ctx context.Context, c check, f *session.File, version string) (n n
 		c.ok("%s runs as %s, version %s", f.Node, f.Mode, f.Version)
 	}
 	plan, err := session.ReadPlan(f.Dir.Plan())
+	if err == nil {
+		err = plan.Settings.Inherit(plan.Inherited)
+	}
 	if err != nil {
 		c.add(warning, "its settings cannot be read: "+err.Error(), "run `yr doctor` as the node's user to check them")
 		return n

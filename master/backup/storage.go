@@ -11,8 +11,10 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"yr/pkg/backupset"
 	"yr/pkg/config"
 	"yr/pkg/s3client"
+	"yr/pkg/yr"
 )
 
 const (
@@ -28,6 +30,21 @@ type Bucket struct {
 	name      string
 }
 
+// NewStorage returns the storage of scheduled backups, or nil if the settings name none. It makes no request.
+func NewStorage(s config.Backups) (storage backupset.Storage, _ error) {
+	switch {
+	case s.Dir != "":
+		storage = backupset.Directory(s.Dir)
+	case s.Bucket.Name != "":
+		bucket, err := NewBucket(s.Bucket)
+		if err != nil {
+			return nil, yr.E("schedule backups", yr.ParamInvalid, "%v; values.backup.obs_endpoint is HOST or HOST:PORT", err)
+		}
+		storage = bucket
+	}
+	return storage, nil
+}
+
 // NewBucket makes no request.
 func NewBucket(o config.Bucket) (*Bucket, error) {
 	transport, err := minio.DefaultTransport(o.HTTPS)
@@ -38,11 +55,8 @@ func NewBucket(o config.Bucket) (*Bucket, error) {
 	return &Bucket{core: minio.Core{Client: client}, transport: transport, name: o.Name}, err
 }
 
-// Close ends the idle connections.
-func (b *Bucket) Close(context.Context) error {
-	b.transport.CloseIdleConnections()
-	return nil
-}
+// Close implements Storage.
+func (b *Bucket) Close() { b.transport.CloseIdleConnections() }
 
 // Put implements Storage.
 func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {

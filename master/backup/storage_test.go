@@ -77,7 +77,7 @@ func TestABucketHasOnlyCompleteBackups(t *testing.T) {
 	defer server.Close()
 	b, err := NewBucket(config.Bucket{Endpoint: server.Listener.Addr().String(), Name: "bucket", AccessKey: "a", SecretKey: "s", Region: "r"})
 	require.NoError(t, err)
-	defer b.Close(ctx)
+	defer b.Close()
 	contents := strings.Repeat("x", partBytes) + "end"
 	put := func(name, contents string, failure error) error {
 		return b.Put(ctx, name, func(w io.Writer) error {

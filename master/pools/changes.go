@@ -105,8 +105,9 @@ func (t *term) changed(change yr.PoolChange) (override, error) {
 // settingsOf returns nil for a pool that is neither configured nor created by the override.
 func (c *Controller) settingsOf(name string, o override) (settings *config.Pool, _ error) {
 	var table map[string]any
-	if at := slices.IndexFunc(c.opt.Pools, func(p config.Pool) bool { return p.Name == name }); at >= 0 {
-		settings = &c.opt.Pools[at]
+	configured := c.opt.Pools()
+	if at := slices.IndexFunc(configured, func(p config.Pool) bool { return p.Name == name }); at >= 0 {
+		settings = &configured[at]
 		table = settings.Table
 	}
 	if len(o.Settings) == 0 {
@@ -147,8 +148,8 @@ func (t *term) install(name string, settings *config.Pool, o override) {
 // loadPools installs the configured pools and the stored overrides.
 func (t *term) loadPools(ctx context.Context) error {
 	t.pools, t.overrides, t.conflicts = map[string]*pool{}, map[string]override{}, map[string]error{}
-	for i := range t.opt.Pools {
-		t.install(t.opt.Pools[i].Name, &t.opt.Pools[i], override{})
+	for _, p := range t.opt.Pools() {
+		t.install(p.Name, &p, override{})
 	}
 	for stored, err := range durable.All(ctx, t.cluster.Records, overridesPrefix) {
 		var o override

@@ -36,7 +36,7 @@ const (
 
 // Options configure a Controller.
 type Options struct {
-	Pools       []config.Pool
+	Pools       func() []config.Pool // the result is final once Connect has returned
 	NewProvider func(*config.Pool) provider.Provider
 	// Connect waits until the daemon can serve a Controller.
 	Connect func(context.Context) (Cluster, error)
@@ -282,8 +282,8 @@ func (c *Controller) shapes() (pools []autoscale.Pool) {
 	if s := c.published.Load(); s != nil {
 		return s.shapes
 	}
-	for i := range c.opt.Pools {
-		pools = append(pools, autoscale.Pool{Pool: c.opt.Pools[i].Pool})
+	for _, p := range c.opt.Pools() {
+		pools = append(pools, autoscale.Pool{Pool: p.Pool})
 	}
 	return pools
 }

@@ -66,7 +66,7 @@ func inWorld(t *testing.T, workers int, test func(*testing.T, *world)) {
 func (w *world) elect(t *testing.T, pools ...config.Pool) {
 	cluster := w.cluster
 	w.Controller = New(Options{
-		Pools: pools, NewProvider: func(*config.Pool) provider.Provider { return w },
+		Pools: func() []config.Pool { return pools }, NewProvider: func(*config.Pool) provider.Provider { return w },
 		Connect: func(context.Context) (Cluster, error) { return cluster, nil },
 	})
 	ctx, cancel := context.WithCancel(t.Context())

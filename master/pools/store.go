@@ -35,7 +35,7 @@ func (t *term) prefix() string { return machinesPrefix + string(t.cluster.ID) + 
 func (t *term) load(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	if len(t.opt.Pools) == 0 {
+	if len(t.opt.Pools()) == 0 {
 		if err := t.read(ctx); err != nil || t.unused() {
 			return err
 		}

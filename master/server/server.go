@@ -144,6 +144,13 @@ func New(o Options) *Server {
 	return s
 }
 
+// SetTimeouts replaces Options.Timeouts. A node gets the new ones with its next report.
+func (s *Server) SetTimeouts(t yr.NodeTimeouts) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.table.Timeouts = t
+}
+
 // Attach offers the service to nodes. What it is attached to must let in only who
 // knows the cluster's token.
 func (s *Server) Attach(r grpc.ServiceRegistrar) { masterpb.RegisterMasterServer(r, s) }

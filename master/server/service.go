@@ -198,9 +198,9 @@ func (s *Server) Report(ctx context.Context, q *masterpb.ReportRequest) (*master
 		}
 		now := time.Now()
 		s.mu.Lock()
-		heard := s.table.Heard(id)
+		heard, timeouts := s.table.Heard(id), s.table.TimeoutsOf(id)
 		standing := s.table.Report(now, id, q.GetIncarnation(), load)
-		if heard != s.table.Heard(id) {
+		if heard != s.table.Heard(id) || timeouts != s.table.TimeoutsOf(id) {
 			r.replanSlots(false)
 		}
 		var answer table.Answer

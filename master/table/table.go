@@ -43,7 +43,7 @@ const (
 
 // Table is the leader's view. The zero value is not usable; see New.
 type Table struct {
-	// Timeouts apply to the nodes that set none. They must be set before Reset.
+	// Timeouts apply to the nodes that set none. A change reaches each node with its next report.
 	Timeouts yr.NodeTimeouts
 	// Leader is the master that owns the table. It must be set before Reset.
 	Leader skew.Member

@@ -35,6 +35,14 @@ func (t *Table) InheritTimeouts(m *yr.SlotMap) {
 	}
 }
 
+// TimeoutsOf returns the timeouts that are in effect for a node.
+func (t *Table) TimeoutsOf(id yr.Node) (timeouts yr.NodeTimeouts) {
+	if n := t.nodes[id]; n != nil {
+		timeouts = n.timeouts
+	}
+	return timeouts
+}
+
 // Expire takes the silent nodes from among the living, and returns the verdicts that the registry does not have yet,
 // also those of earlier calls. It must be called a few times a second. If it was not, the leader itself was paused,
 // and every node gets the full time again.

@@ -24,6 +24,8 @@ type Storage interface {
 	Remove(ctx context.Context, name string) error
 	// Sweep removes what interrupted calls of Put have left.
 	Sweep(ctx context.Context, prefix string) error
+	// Close ends idle connections.
+	Close()
 }
 
 // Directory is a Storage. It is made at the first backup.
@@ -78,6 +80,9 @@ func (d Directory) Sweep(ctx context.Context, prefix string) error {
 	}
 	return err
 }
+
+// Close implements Storage.
+func (Directory) Close() {}
 
 // ReadChunk reads and checks a chunk in a directory of chunks.
 func (d Directory) ReadChunk(name string) ([]byte, error) {

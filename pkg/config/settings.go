@@ -76,6 +76,8 @@ type Settings struct {
 
 	Pools []Pool // by name; only masters use them
 
+	Groups Groups // what this node's own configuration says about the settings that the cluster stores
+
 	Backups      Backups
 	CodeStore    Bucket        // for functions whose storageType is s3
 	StartTimeout time.Duration // for each step of a start that needs the masters
@@ -153,8 +155,6 @@ func (c *Config) Settings() (Settings, error) {
 		TablePrefix:  r.text("values", "etcd", "table_prefix"),
 		Fsync:        !r.truth("etcd", "args", "unsafe-no-fsync"),
 		Grace:        r.duration(time.Second, "function_agent", "args", "kill_process_timeout_seconds"),
-		MaxPriority:  int(r.atLeast(0, "function_master", "args", "max_priority")),
-		Preemption:   r.truth("function_master", "args", "enable_preemption"),
 		GPUCount:     r.gpuCount(),
 		GPUs:         r.truth("function_agent", "args", "gpu_collection_enable"),
 		NPUs:         strings.ToLower(r.text("function_agent", "args", "npu_collection_mode")),
@@ -227,6 +227,8 @@ func (c *Config) Settings() (Settings, error) {
 	s.TrustedProxies, s.AppPorts = r.trustedProxies(), r.appPorts()
 	s.FrontendTLS, s.MetaTLS = r.https("frontend", s.TLS), r.https("meta_service", s.TLS)
 	s.Dashboard, s.Tracing, s.Tenants = r.dashboard(s.TLS), r.tracing(), r.tenants()
+	r.priorities(&s)
+	s.Groups = r.ownGroups(&s)
 	r.warnOfKeys("", c.chosen)
 	r.warnOfTLS(&s)
 	r.warnOfAccess(&s)
@@ -234,6 +236,11 @@ func (c *Config) Settings() (Settings, error) {
 	r.warnOfSharedCredentials(&s)
 	s.Warnings = r.warnings
 	return s, r.err
+}
+
+func (r *reader) priorities(s *Settings) {
+	s.MaxPriority = int(r.atLeast(0, "function_master", "args", "max_priority"))
+	s.Preemption = r.truth("function_master", "args", "enable_preemption")
 }
 
 // HasGuests reports whether other users than the daemon's are admitted.
@@ -251,6 +258,8 @@ type reader struct {
 	c        *Config
 	err      error
 	warnings []string
+
+	quotaFile string // its contents, once they are read
 }
 
 func (r *reader) fail(err error) {

@@ -16,6 +16,7 @@ var settingsTable string
 type Entry struct {
 	Key    string // dotted; * matches one name, or at the end all remaining names
 	Effect string // "yes", "dscli", "warns" or "none", as settings.md defines them
+	Group  string // the group in which the cluster stores the setting; empty if it belongs to each node
 	Unless string // for "warns": the value that causes no warning; by default, any value that means off
 	Text   string // what the setting does, or does in openYuanrong
 	Advice string // why the setting has no effect, or what to use instead

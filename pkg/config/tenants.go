@@ -1,6 +1,8 @@
 package config
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"maps"
@@ -28,6 +30,9 @@ func (r *reader) tenants() (t Tenants) {
 	}
 	if err == nil {
 		t.Quotas, err = quota.Parse(text)
+		var compact bytes.Buffer
+		_ = json.Compact(&compact, text) // Parse reports the error
+		r.quotaFile = compact.String()
 	}
 	if err != nil {
 		r.fail(yr.E("read the quotas", yr.ParamInvalid, "%s (--quota_config_file): %v; docs/security.md shows the format", path, err))

@@ -34,6 +34,7 @@ var kinds = []kind{
 	{prefix: "acme/hosts/"}, // private keys
 	{prefix: "acme/files/"},
 	{prefix: TokensRecord},
+	{prefix: "settings/"}, // keys of buckets
 	{prefix: "functions/"},
 	{prefix: "applications/data/"},
 	{prefix: "jobs/states/"},

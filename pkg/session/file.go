@@ -214,6 +214,8 @@ type Plan struct {
 
 	// JoinedEdition is the cluster's when the session first joined. The daemon adds it if a setting depends on it.
 	JoinedEdition edition.Edition `json:"joined_edition,omitempty"`
+	// Inherited has the cluster's settings that apply instead of those in Settings. The daemon keeps it up to date.
+	Inherited config.Groups `json:"inherited,omitempty"`
 }
 
 // Write stores the plan, which may hold the token.

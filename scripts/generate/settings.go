@@ -32,6 +32,9 @@ func settingsPage() string {
 			if e.Unless != "" {
 				effect += " unless " + e.Unless
 			}
+			if e.Group != "" {
+				effect += ", stored in `" + e.Group + "`"
+			}
 			page += fmt.Sprintf("| `%s` | %s | %s |\n", e.Key, effect, e.Description(false))
 		}
 	}

@@ -169,6 +169,7 @@ print(run.id)
 func TestLongBackupsAsTheManualSays(t *testing.T) {
 	t.Parallel()
 	m := newManual(t)
+	m.must("m1$ yr start --master --token-file token")
 	m.follow("On a schedule", 0)
 	harness.Eventually(t, "a scheduled backup", func() (bool, string) {
 		taken, _ := filepath.Glob(m.backups + "/yr-*Z.tar")
