@@ -101,6 +101,7 @@ type Caller struct {
 	unfinished int
 	gone       bool
 	sent       Replay // of a peer
+	spill      ArgumentSpill
 }
 
 // Blocked reports whether the caller waits, and keeps the reservation of a worker meanwhile. s may be nil.
@@ -138,15 +139,16 @@ type Call struct {
 	input      uint64 // its part of the job's backlog
 	arrival    uint64 // its position among all calls that the table has had
 
-	table  *Table
-	caller *Caller
-	code   *jobs.Code // nil for a method
-	deps   wire.IDs
-	held   wire.IDs // those of deps that the call keeps alive
-	args   []byte
-	items  *items              // nil unless it is a generator
-	origin *lineage.Call[Call] // set if it runs again to reconstruct its results
-	since  time.Time
+	table   *Table
+	caller  *Caller
+	code    *jobs.Code // nil for a method
+	deps    wire.IDs
+	held    wire.IDs // those of deps that the call keeps alive
+	args    []byte
+	spilled *store.Spot         // where args are instead, or nil
+	items   *items              // nil unless it is a generator
+	origin  *lineage.Call[Call] // set if it runs again to reconstruct its results
+	since   time.Time
 
 	worker   Worker      // while it runs
 	delivery uint64      // its number at that worker; 0 if an earlier daemon has delivered it
@@ -176,10 +178,7 @@ func Decode(flags uint8, body []byte) (*Call, error) {
 		return nil, err
 	}
 	c := &Call{ID: m.ID, Number: m.Target, flags: flags, returns: m.Returns, nvals: int32(m.NVals)} //nolint:gosec // 16 bits
-	method, args := len(m.Deps), len(m.Deps)+len(m.Method)
-	b := make([]byte, 0, args+len(m.Args))
-	b = append(append(append(b, m.Deps...), m.Method...), m.Args...)
-	c.deps, c.Method, c.args = b[:method:method], b[method:args:args], b[args:]
+	c.copyBytes(m.Deps, m.Method, m.Args)
 	if flags&wire.Items != 0 {
 		c.items = &items{}
 	}

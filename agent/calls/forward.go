@@ -43,6 +43,13 @@ func (c *Call) Forward(home *peers.Peer, number uint32) {
 }
 
 func (c *Call) sendToPeer(flags uint8) {
+	args, err := c.readArguments()
+	if err != nil {
+		delete(c.table.forwarded.Of(c.peer).calls, c.ID)
+		c.peer = nil
+		c.table.loop.After(0, func() { c.Fail(err) }) // its target is in the middle of forwarding
+		return
+	}
 	if flags&wire.Resent != 0 && c.items != nil { // these items need not be repeated
 		c.sendTaken(c.items.given)
 	}
@@ -52,7 +59,7 @@ func (c *Call) sendToPeer(flags uint8) {
 		tail.Window, tail.RetryItems = c.items.window, c.items.retry
 	}
 	m := wire.Call{
-		ID: c.ID, Target: c.Number, Returns: c.returns, NVals: int(c.nvals), Deps: c.deps, Method: c.Method, Args: c.args,
+		ID: c.ID, Target: c.Number, Returns: c.returns, NVals: int(c.nvals), Deps: c.deps, Method: c.Method, Args: args,
 		Tail: wire.AppendTail(nil, &tail),
 	}
 	c.peer.Queue(func(dst []byte) []byte { return wire.AppendCall(dst, c.flags&passedFlags|flags, &m) })

@@ -47,6 +47,9 @@ func (t *Table) recordLineage(c *Call) {
 	if c.maxRetries == 0 || c.origin != nil || c.items != nil || t.peers.Standalone() || c.Job.Ended() {
 		return
 	}
+	if c.loadArguments() != nil { // they can be spilled if the call has run at a peer
+		return
+	}
 	if kept := t.lineage.Keep(c.describeForLineage()); kept != nil {
 		c.copyTo(kept)
 	}

@@ -81,6 +81,9 @@ func (c *Call) recordItem(id yr.ID) {
 		return
 	}
 	if g.kept == nil {
+		if c.loadArguments() != nil {
+			return
+		}
 		description := c.describeForLineage()
 		if description.Runs == 0 {
 			return

@@ -45,6 +45,8 @@ type Table struct {
 	history    History
 	arrivals   uint64 // calls that were added
 
+	argumentBytes uint64 // of the calls' arguments on the heap
+
 	stallSearchedAt time.Time // see unblockReconstructions
 
 	accepted, retries, failures uint64
@@ -114,11 +116,13 @@ func (t *Table) Accept(s *Caller, c *Call) error {
 	if c.state < Running {
 		c.Submit()
 	}
+	t.considerSpill(s, c)
 	return nil
 }
 
 func (t *Table) add(c *Call) {
 	t.arrivals++
+	t.argumentBytes += uint64(len(c.args))
 	c.table, c.since, c.arrival = t, t.loop.Now(), t.arrivals
 	t.calls.Set(c.ID, c)
 	t.byJob.add(c)
@@ -180,6 +184,7 @@ func (c *Call) end() {
 	}
 	t.deadlines.remove(c)
 	c.leaveBacklog()
+	c.forgetArguments()
 	c.Release()
 	c.disown()
 	c.Target.Detach(c, last)

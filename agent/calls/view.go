@@ -115,10 +115,15 @@ func (t *Table) Totals() (accepted, retries, failures uint64) {
 
 // Check verifies that no ended call is listed.
 func (t *Table) Check() error {
+	var argumentBytes uint64
 	for c := range t.calls.Values() {
 		if t.Get(c.ID) != c || c.Ended() {
 			return fmt.Errorf("call %s is %s and still listed", c.ID, c.state)
 		}
+		argumentBytes += uint64(len(c.args))
+	}
+	if argumentBytes != t.argumentBytes {
+		return fmt.Errorf("the calls have %d bytes of arguments on the heap, and %d are counted", argumentBytes, t.argumentBytes)
 	}
 	return nil
 }

@@ -4,6 +4,10 @@ package objects
 // memory, where they count against their tenant's share and can be spilled.
 
 import (
+	"bytes"
+	"context"
+	"io"
+
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
@@ -116,4 +120,35 @@ func (t *Table) moveTo(o *Object, space *store.Reservation) error {
 		t.spill.Placed(o)
 	}
 	return err
+}
+
+// SpillBytes writes bytes that belong to no object to the disk, within their tenant's share. It needs no lock.
+func (t *Table) SpillBytes(ctx context.Context, tenant yr.Tenant, id yr.ID, data []byte) (store.Spot, error) {
+	size := int64(len(data))
+	if t.opt.Disk == nil {
+		return store.Spot{}, yr.E("spill", yr.DiskFull, "this node does not spill")
+	}
+	if err := t.names.Spilled.Admit(tenant, size); err != nil {
+		return store.Spot{}, yr.Wrap("spill", yr.DiskFull, err)
+	}
+	spot, err := t.opt.Disk.Put(ctx, id, nil, io.NewSectionReader(bytes.NewReader(data), 0, size))
+	if err == nil {
+		t.names.Spilled.Add(tenant, size)
+	}
+	return spot, err
+}
+
+// ReadSpilled returns the bytes that SpillBytes has written.
+func (t *Table) ReadSpilled(ctx context.Context, spot store.Spot) ([]byte, error) {
+	data := make([]byte, spot.Length)
+	if t.opt.Disk.TryGet(spot, data) {
+		return data, nil
+	}
+	return data, t.opt.Disk.Get(ctx, spot, data)
+}
+
+// DeleteSpilled frees the bytes that SpillBytes has written.
+func (t *Table) DeleteSpilled(tenant yr.Tenant, spot store.Spot) {
+	t.opt.Disk.Delete(spot)
+	t.names.Spilled.Add(tenant, -int64(spot.Length)) //nolint:gosec // at most a frame
 }

@@ -39,13 +39,16 @@ func (r *Router) handlePeerBatch(node yr.Node, frames []byte) (rest []byte, err 
 	handshake := wire.TypeOf(frames) == wire.Greet
 	b, next := decodeBatch(frames, func(t wire.Type) bool { return (t == wire.Greet) == handshake && !data.FromPeer(t) })
 	defer b.release()
+	var spill calls.ArgumentSpill
 	handle := func() {
 		p := r.peers.Connect(node)
 		if !p.Active() {
 			return
 		}
 		for i := 0; i < len(b.frames) && err == nil; i++ {
-			err = r.peerSessions.Of(p).handlePeer(&b.frames[i])
+			s := r.peerSessions.Of(p)
+			err = s.handlePeer(&b.frames[i])
+			spill = append(spill, s.caller.TakeSpill()...)
 		}
 		rest, err = next, cmp.Or(err, b.err)
 	}
@@ -54,6 +57,7 @@ func (r *Router) handlePeerBatch(node yr.Node, frames []byte) (rest []byte, err 
 	} else {
 		r.loop.Do(handle)
 	}
+	r.calls.Spill(spill)
 	return rest, err
 }
 

@@ -79,6 +79,7 @@ func (s *Session) handleBatch(frames []byte) (rest []byte, err error) {
 	if err := s.checkFrames(b.frames); err != nil {
 		return nil, err
 	}
+	var spill calls.ArgumentSpill
 	s.r.loop.Do(func() {
 		results := 0
 		for i := 0; i < len(b.frames) && err == nil && !s.caller.Closed(); i++ {
@@ -96,8 +97,9 @@ func (s *Session) handleBatch(frames []byte) (rest []byte, err error) {
 		if results > 0 {
 			s.worker.Frames().EndOfResults(results)
 		}
-		rest = next
+		rest, spill = next, s.caller.TakeSpill()
 	})
+	s.r.calls.Spill(spill)
 	return rest, err
 }
 

@@ -99,9 +99,9 @@ func (w *Worker) unanswered() []*calls.Call {
 // remote worker fetches them itself.
 func (w *Worker) CanRead(c *calls.Call) bool {
 	if w.Host() != nil {
-		return c.AwaitReconstructed()
+		return c.AwaitReconstructed() && c.LoadArguments()
 	}
-	return c.Fetch()
+	return c.Fetch() && c.LoadArguments()
 }
 
 // Deliver sends a call to the worker. A call without an estimate fills the window, so that nothing queues behind it.

@@ -30,12 +30,6 @@ type failure struct {
 
 // A large program can match several rows. The first counts.
 var knownFaults = []knownFault{
-	{name: "small-values-fill-daemon", matches: func(f failure) bool {
-		return f.Symptom == tree.Growth && f.hasWork(func(w *tree.Work) bool {
-			isSmall := func(size int) bool { return size > 4*tree.KB && size <= 64*tree.KB }
-			return w.MoreCopies >= 100 && (isSmall(w.Input) || isSmall(w.Output))
-		})
-	}},
 	{name: "busy-process-loses-session", matches: func(f failure) bool {
 		step, inside := f.At(f.Path)
 		return len(f.faults) > 0 && slices.ContainsFunc(append(inside, step.Start), isBusy)
@@ -50,15 +44,6 @@ func recognize(f failure) string {
 		}
 	}
 	return ""
-}
-
-func (f failure) hasWork(matches func(w *tree.Work) bool) bool {
-	for s := range f.All() {
-		if s.Start != nil && matches(s.Start) {
-			return true
-		}
-	}
-	return false
 }
 
 func isBusy(w *tree.Work) bool {

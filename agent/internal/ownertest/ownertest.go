@@ -232,6 +232,7 @@ func (p *Process) Submit(target calls.Target, flags uint8, m *wire.Call) *calls.
 	c.Job, c.Target = p.Job, target
 	p.n.Do(func() { err = p.n.Calls.Accept(p.Caller, c) })
 	require.NoError(p.n.t, err)
+	p.n.Calls.Spill(p.TakeSpill())
 	return c
 }
 

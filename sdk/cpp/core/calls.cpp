@@ -11,8 +11,6 @@ namespace yr::core {
 namespace {
 
 constexpr size_t kMaxInlineArguments = 64 << 10;
-// The daemon keeps the inline arguments of unfinished calls on its heap.
-constexpr size_t kMaxQueuedArguments = 32 << 20;
 constexpr yr_bytes kEmptyArray{"\x90", 1};
 constexpr yr_value kNoArguments{YR_KIND_MSGPACK, &kEmptyArray, 1, nullptr, 0, nullptr, 0};
 constexpr Bytes kCancelled = "invalid get obj, the obj has been cancelled.";
@@ -49,7 +47,7 @@ Id Calls::Call(Lock &lock, const yr_invocation &call, std::optional<uint32_t> wi
         throw Error(YR_INVALID, "a call of an instance names a method of 1 to 1024 bytes, that of a function none");
     }
     if (unfinished_ + deferred_.size() >= session_.credit()) AwaitCredit(lock);
-    Arguments arguments = Pack(lock, call.arguments, call.direct, unfinished_);
+    Arguments arguments = Pack(lock, call.arguments, call.direct);
 
     CallFrame frame;
     try {
@@ -92,7 +90,7 @@ void Calls::AwaitCredit(Lock &lock) {
     }
 }
 
-Arguments Calls::Pack(Lock &lock, const yr_arguments &given, bool direct, size_t calls_ahead) {
+Arguments Calls::Pack(Lock &lock, const yr_arguments &given, bool direct) {
     const yr_value &value = given.value.kind == YR_KIND_NONE ? kNoArguments : given.value;
     const Envelope envelope(value);
     if (direct && envelope.size() > kMaxDirect) {
@@ -100,7 +98,7 @@ Arguments Calls::Pack(Lock &lock, const yr_arguments &given, bool direct, size_t
                                     " bytes, at most 100 MiB; put them into an object");
     }
     Arguments packed;
-    packed.blob = envelope.size() > kMaxInlineArguments || envelope.size() * calls_ahead > kMaxQueuedArguments;
+    packed.blob = envelope.size() > kMaxInlineArguments;
     if (size_t count = given.nby_value + value.ncontains) {
         if (count + packed.blob > kMaxReferences) {
             throw Error(YR_INVALID,

@@ -85,7 +85,7 @@ private:
         Id attempt;
     };
 
-    Arguments Pack(Lock &lock, const yr_arguments &given, bool direct, size_t calls_ahead);
+    Arguments Pack(Lock &lock, const yr_arguments &given, bool direct);
     void AwaitCredit(Lock &lock);
     void Submit(const Id &id, yr_target target, Blob::Ptr frame, std::vector<Id> deps);
     bool MustWait(const Objects::Entry &call, const Instance *instance);

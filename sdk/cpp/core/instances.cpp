@@ -45,7 +45,7 @@ InstanceSpec Calls::Prepare(Lock &lock, Options options, const yr_arguments &giv
     if (create.bytes().size() + options.wire.bytes().size() > kMaxBody / 2) {
         throw Error(YR_INVALID, "the options of an instance may have 8 MiB");
     }
-    Arguments arguments = Pack(lock, given, false, 0);
+    Arguments arguments = Pack(lock, given, false);
     create.Text(F::kArgs, arguments.bytes).Int(F::kArgsBlob, arguments.blob).Int(F::kNvals, arguments.nvals);
     for (const Id &id : arguments.deps) create.Item(F::kDeps, Of(id));
     return {std::move(options), std::move(create), std::move(arguments.deps)};

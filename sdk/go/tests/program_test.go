@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 		_, _ = yr.Open(context.Background(), yr.Options{})
 	}
 	yr.Register(Add, Echo, Fail, Fibonacci, Hold, Nest, Scale, Secret, Count, Sum, AddTo, ThirdTime, Plain, NewCounter)
-	yr.Register(Book, NewLedger, TypeOf, TotalLength)
+	yr.Register(Book, NewLedger, TypeOf)
 	yr.Main(func() {
 		_ = os.Setenv(edition.Variable, string(edition.Newest))
 		m.Run()
@@ -132,8 +132,6 @@ func Hold(ctx context.Context, j Journal, size int) ([]byte, error) {
 	j.note(fmt.Sprint("ended: ", err))
 	return pattern(size), err
 }
-
-func TotalLength(_ context.Context, a, b []byte) (int, error) { return len(a) + len(b), nil }
 
 // Nest returns a reference that only its result has, and notes when the worker has dropped its own.
 func Nest(ctx context.Context, j Journal) ([]yr.Future[string], error) {

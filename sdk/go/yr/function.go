@@ -156,11 +156,7 @@ func (c *Client) send(ctx context.Context, o *object, t target, method string, a
 	if hasItemOptions || tail.Deadline != 0 || tail.Trace != "" || !tail.Span.IsZero() {
 		call.Tail = wire.AppendTail(nil, &tail)
 	}
-	inlineMax := uint64(inlineArguments)
-	if p.draft.Size() > alwaysInline {
-		inlineMax = c.objects.inlineMaxOfCall()
-	}
-	return p.post(ctx, c, inlineMax, func(dst []byte, a arguments) ([]byte, error) {
+	return p.post(ctx, c, func(dst []byte, a arguments) ([]byte, error) {
 		call.Args, call.Deps, call.NVals = a.inline, a.deps, a.values
 		if o.items != nil {
 			a.flags |= wire.Items

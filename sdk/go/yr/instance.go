@@ -86,7 +86,7 @@ func (k *Class) begin(ctx context.Context, m *made, args []any) error {
 		return err
 	}
 	os := k.c.objects
-	return p.post(ctx, k.c, inlineArguments, func(dst []byte, a arguments) ([]byte, error) {
+	return p.post(ctx, k.c, func(dst []byte, a arguments) ([]byte, error) {
 		os.seq++
 		m.id, m.deps = os.prefix.ID(os.seq), a.held
 		create := &wirepb.Create{

@@ -17,10 +17,6 @@ import (
 const (
 	// inlineArguments travel in the frame of their call; larger ones are an object.
 	inlineArguments = 64 << 10
-	// queuedArguments bounds the inline arguments of unfinished calls, which the daemon keeps on its heap.
-	queuedArguments = 32 << 20
-	// alwaysInline is the size of arguments that fit queuedArguments with a driver's whole credit.
-	alwaysInline = 1 << 10
 	// maxFramedArguments leaves room in a frame for the references and the rest of a call.
 	maxFramedArguments = 14 << 20
 	keepPack           = 64 << 10 // the largest buffer that is kept for the next call
@@ -74,18 +70,11 @@ type arguments struct {
 	held   []*object // each with a reference of the call's own
 }
 
-// inlineMaxOfCall returns how many bytes of arguments the next call may have in its frame.
-func (os *objects) inlineMaxOfCall() uint64 {
-	os.mu.Lock()
-	defer os.mu.Unlock()
-	return min(inlineArguments, queuedArguments/uint64(max(1, os.calls)))
-}
-
-// post sends what add makes of the arguments, which are an object if they have more than inlineMax bytes. add is called
+// post sends what add makes of the arguments, which are an object if they have many bytes. add is called
 // with the locks of the session and the objects held.
-func (p *pack) post(ctx context.Context, c *Client, inlineMax uint64, add func(dst []byte, a arguments) ([]byte, error)) error {
+func (p *pack) post(ctx context.Context, c *Client, add func(dst []byte, a arguments) ([]byte, error)) error {
 	defer runtime.KeepAlive(p.refs)
-	if p.draft.Size() > inlineMax {
+	if p.draft.Size() > inlineArguments {
 		_, err := c.objects.publish(ctx, p.draft.Named, nil,
 			func(dst []byte, blob *object) ([]byte, error) { return p.hand(c.objects, dst, blob, add) })
 		// The daemon's calls carry work that the cluster has accepted, so a full store must not fail them.

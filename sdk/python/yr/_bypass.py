@@ -38,10 +38,10 @@ class RuntimeWithoutDataSystem(Runtime):
         """Refuse."""
         raise _disabled("generator")
 
-    def pack_args(self, args: tuple, kwargs: dict, most: int | None = None, calls_ahead: int = 0) -> tuple:
+    def pack_args(self, args: tuple, kwargs: dict, most: int | None = None) -> tuple:
         """Refuse references among the arguments."""
         with stored():  # A counted handle would be a reference.
-            packed = super().pack_args(args, kwargs, most, calls_ahead)
+            packed = super().pack_args(args, kwargs, most)
         _, deps, _, flags, _ = packed
         if len(deps) > (1 if flags else 0):  # one is the arguments themselves
             raise _disabled("an object reference as an argument")

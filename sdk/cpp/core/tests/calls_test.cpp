@@ -38,19 +38,6 @@ TEST(Calls, MoreThanTheCreditKeepTheirOrder) {
     EXPECT_EQ(driver.Take(driver.Call(counter, "count")), "40001");
 }
 
-TEST(Calls, ArgumentsOfALongQueueLeaveTheDaemonsHeap) {
-    Driver driver;
-    const Id never = driver.Call(driver.Define("await"), "", "/never");
-    const yr_target echo = driver.Define("echo");
-    const std::string bytes = Pattern(60'000);
-    const auto has_shared_object = [&] { return driver.Http("/yr/v1/objects").find("\"shm\"") != std::string::npos; };
-    ASSERT_TRUE(Eventually([&] { return !has_shared_object(); }));
-    for (int i = 0; i < 600; i++) driver.Call(echo, "", bytes, {never});
-    EXPECT_TRUE(driver.Take(driver.Call(echo, "", bytes)) == bytes);
-    EXPECT_TRUE(has_shared_object());
-    EXPECT_OK(yr_cancel(driver, &never, 1, YR_CANCEL_FORCE));
-}
-
 TEST(Calls, FailuresReachTheCallerAndWhatDependsOnThem) {
     Driver driver;
     const Id failed = driver.Call(driver.Define("nothing"), "");

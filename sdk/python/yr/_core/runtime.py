@@ -46,7 +46,6 @@ if TYPE_CHECKING:
 
 DEFAULT_TENANT = "default"  # of who names none; pkg/yr.DefaultTenant
 INLINE_ARGS_MAX = 64 << 10
-QUEUED_ARGS_MAX = 32 << 20  # of the inline arguments of unfinished calls, which the daemon keeps on its heap
 CLOSE_TIMEOUT = 10.0
 
 
@@ -324,13 +323,13 @@ class Runtime(Requests):
             frame = None
             if SCALARS.issuperset(map(type, args)) and (not kwargs or SCALARS.issuperset(map(type, kwargs.values()))):
                 body = serialization.encode_simple_args(args, kwargs)
-                n = len(body)
-                if n <= INLINE_ARGS_MAX and n * len(self._calls) <= QUEUED_ARGS_MAX:
+                if len(body) <= INLINE_ARGS_MAX:
+                    n = len(body)
                     size = 36 + len(method) + n + len(tail)
                     head = _PACK_CALL(size, 16, 0, 0, 0, id, target, n, 0, 0, len(method), returns)
                     frame = b"".join((head, method, body, tail))
             if frame is None:
-                body, deps, nvals, flags, _held = self.pack_args(args, kwargs, None, len(self._calls))
+                body, deps, nvals, flags, _held = self.pack_args(args, kwargs)
                 n = len(body)
                 size = 36 + 20 * len(deps) + len(method) + n + len(tail)
                 if size > wire.MAX_BODY or len(deps) > wire.MAX_DEPS:
@@ -450,7 +449,7 @@ class Runtime(Requests):
         if len(self._calls) >= self.session.credit or self.session.dead:
             self._wait_credit()
         most = wire.DIRECT_MAX if how & wire.FLAG_DIRECT else None
-        packed = self.pack_args(args, kwargs, most, len(self._calls)) if args or kwargs else (b"", [], 0, 0, None)
+        packed = self.pack_args(args, kwargs, most) if args or kwargs else (b"", [], 0, 0, None)
         body, deps, nvals, flags, held = packed
         if tracing.used and (span := tracing.current()):
             tail = {**(tail or {}), wire.TAG_SPAN: span}
@@ -459,8 +458,8 @@ class Runtime(Requests):
             raise ValueError(f"a call with {len(deps)} references is too large; put them into an object first")
         return frame, deps, held
 
-    def pack_args(self, args: tuple, kwargs: dict, most: int | None = None, calls_ahead: int = 0) -> tuple:
-        """Serialise arguments of every kind, of ``most`` bytes if that is said, behind so many unfinished calls.
+    def pack_args(self, args: tuple, kwargs: dict, most: int | None = None) -> tuple:
+        """Serialise arguments of every kind, of ``most`` bytes if that is said.
 
         Returns ``(inline bytes, dependencies, nvals, CALL flags, objects made for them)``; the last
         must live until the frame is queued.
@@ -474,7 +473,7 @@ class Runtime(Requests):
         unawaited: list[bytes] = []  # the arguments' own object keeps these alive
         if contains and references.nested.unawaited:
             unawaited, contains = contains, []
-        elif packed.size <= INLINE_ARGS_MAX and packed.size * calls_ahead <= QUEUED_ARGS_MAX:
+        elif packed.size <= INLINE_ARGS_MAX:
             nvals = len(deps)
             return packed.to_bytes(), deps + [i for i in contains if i not in deps], nvals, 0, args
         id = self._sequence.one()
