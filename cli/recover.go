@@ -6,6 +6,7 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -65,8 +66,8 @@ func Recover(opt DataDirOptions, out *Output) error {
 			out.Printf("  %q\n", key)
 		}
 	}
-	out.Printf("`yr start --master` begins a new cluster from this data. Then restart the agents.\n" +
-		"Run `yr reset-node` on any other former master before it starts again.\n")
+	out.Printf("`yr start --master` begins a new cluster from this data. Then restart the other nodes,\n" +
+		"also the masters, with --join and this node's address. They keep their streams and lasting folders.\n")
 	return nil
 }
 
@@ -84,6 +85,10 @@ func ResetNode(opt DataDirOptions, out *Output) error {
 	out.Printf("The next start on %s is that of a new node.\n", dir)
 	if aside != "" {
 		out.Printf("The former node's data is in %s; delete it when it is no longer needed.\n", aside)
+	}
+	if streams, _ := os.ReadDir(filepath.Join(aside, datadir.StreamsDir)); aside != "" && len(streams) > 0 {
+		out.Warnf("the new node lacks the former node's durable streams. A node needs no reset for a new address or a "+
+			"recovered cluster; to undo this one, move everything in %s back", aside)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (a *app) recover() *cobra.Command {
 		Long: `Make this stopped master the only master of a new cluster, with all the data that it
 has. Use it when a majority of the masters is lost for good, or when all masters have
 new addresses. Writes that had not reached this master are missing. Then restart the
-agents, and run ` + "`yr reset-node`" + ` on the other former masters before they join.
+other nodes, also the masters, with --join and this node's address.
 
 Do not use it while the other masters may come back: the cluster goes on by itself
 when a majority runs again.`,
@@ -68,7 +68,7 @@ func (a *app) resetNode() *cobra.Command {
 		Use:   "reset-node",
 		Short: "Make this stopped node a new node",
 		Long: `Make this stopped node a new node, which belongs to no cluster: after its machine was
-cloned, or before a former master joins again. Its name, its durable streams and a
+cloned, or before a removed master joins again. Its name, its durable streams and a
 master's data move to a folder old-TIME in the data directory. The token and the files
 of services stay.`,
 		Example: `  yr reset-node

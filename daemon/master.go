@@ -64,6 +64,9 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	if err := d.refuseClonedMaster(ctx); err != nil {
 		return err
 	}
+	if err := d.joinSuccessorCluster(ctx); err != nil {
+		return err
+	}
 	if err := d.setDamageAside(ctx); err != nil {
 		return err
 	}
@@ -121,6 +124,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	serveMasters(life, d, masterNamesProtocol, d.masterNames)
 	serveMasters(life, d, admitProtocol, d.admit)
 	serveMasters(life, d, forgetProtocol, d.forgetVoter)
+	serveMasters(life, d, formerNodeProtocol, d.knowsFormerNode)
 	d.step("records")
 	return nil
 }

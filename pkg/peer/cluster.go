@@ -38,7 +38,7 @@ func (p *Peers) checkCluster(other identity) error {
 		return nil
 	}
 	return refuse(refusedCluster, "node %q belongs to cluster %s and node %q to cluster %s. If one cluster has replaced the other, "+
-		"restart the old cluster's agents, and run `yr reset-node` on its masters", p.opt.Node, p.cluster, other.node, other.cluster)
+		"restart the old cluster's nodes with --join, or make them new nodes with `yr reset-node`", p.opt.Node, p.cluster, other.node, other.cluster)
 }
 
 // learnCluster takes over the cluster ID of a node that this one has dialed, if this one has none yet.
