@@ -138,6 +138,10 @@ func tellProgress(out *Output) func(httpapi.DrainProgress) {
 	last := ""
 	var named []yr.Remainder
 	return func(p httpapi.DrainProgress) {
+		if p.Note != "" {
+			out.Printf("%s\n", p.Note)
+			return
+		}
 		now := fmt.Sprintf("node %s still runs %s and %s", p.Node, count(p.Instances, "instance"), count(p.Calls, "call"))
 		if p.Reason != "" {
 			now += ", and perhaps more: " + p.Reason

@@ -69,6 +69,8 @@ func (a *app) drain() *cobra.Command {
 		Short: "Cordon a node and move what is there to others",
 		Long: `Cordon a node, move its objects, keys, streams and recoverable instances to other
 nodes, and wait for the rest to end, saying what is left and why.
+Applications with lasting folders move first. If one cannot, the command fails at
+once, and the node stays in use.
 Ctrl-C, or the end of the time, ends the waiting; the node stays cordoned.`,
 		Example: `  yr drain n2                 before its machine is switched off
   yr drain --timeout 1h n2

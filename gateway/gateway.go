@@ -332,7 +332,12 @@ func (g *Gateway) apiOptions() api.Options {
 	if o.Services != nil {
 		served = o.Services
 	}
+	var vacate func(context.Context, yr.Node, func(string)) error
+	if o.Applications != nil {
+		vacate = o.Applications.Vacate
+	}
 	return api.Options{
+		Vacate: vacate,
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, StoredLogs: o.StoredLogs, Config: o.Config, Log: o.Log,
 		RecordedSandboxes: o.Sandboxes.Recorded,
 		Devices:           o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,

@@ -207,7 +207,9 @@ func (l *Ledger) Acquire(c *Claim) error {
 	}
 	var plan scheduler.Plan
 	l.withHeld(c, func() bool {
-		plan = scheduler.Place(l.state(l.node), c.localRequest())
+		node := l.node
+		node.Cordoned = l.IsCordonedFor(c)
+		plan = scheduler.Place(l.state(node), c.localRequest())
 		if plan.Verdict == scheduler.Wait {
 			plan.Code = yr.ResourceNotEnough
 			l.reclaim(c, false)
@@ -223,6 +225,11 @@ func (l *Ledger) Acquire(c *Claim) error {
 	l.take(c, plan)
 	l.ReportSoon()
 	return nil
+}
+
+// IsCordonedFor reports whether a cordon keeps a claim off this node.
+func (l *Ledger) IsCordonedFor(c *Claim) bool {
+	return l.node.Cordoned && !c.Options.GetIgnoresCordon()
 }
 
 // fit returns the trial placement of the claim on this node.

@@ -37,7 +37,7 @@ func (l *Ledger) lends(c *Claim) bool {
 
 // mayBorrow counts a waiting worker's CPU although that is lent already, because work that never ends may have taken it.
 func (l *Ledger) mayBorrow(c *Claim) bool {
-	if c.InGroup() || l.node.Cordoned {
+	if c.InGroup() || l.IsCordonedFor(c) {
 		return false
 	}
 	obtainable, hasLender := l.Free().Clone(), false

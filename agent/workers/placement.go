@@ -127,7 +127,7 @@ func (t *Table) acquirePlaced(w *Worker) error {
 	switch {
 	case err == nil:
 		ledger.Confirm(placement)
-	case yr.CodeOf(err) != yr.ResourceNotEnough, ledger.Cordoned(), ledger.AcceptOffers(&w.Claim):
+	case yr.CodeOf(err) != yr.ResourceNotEnough, ledger.IsCordonedFor(&w.Claim), ledger.AcceptOffers(&w.Claim):
 	case w.Options.GetOvercommit() && !t.atWorkerLimit() && ledger.Overcommit(&w.Claim):
 		return nil
 	case w.IsFirstOfWorkload() && !t.atWorkerLimit() && ledger.Borrow(&w.Claim):

@@ -70,6 +70,9 @@ type Options struct {
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here; nil: not known
 
 	RecordedSandboxes httpapi.RecordedSandboxes
+
+	// Vacate moves the applications with lasting folders off a node, or refuses its drain. It may be nil.
+	Vacate func(_ context.Context, _ yr.Node, tell func(note string)) error
 }
 
 // API answers the routes.

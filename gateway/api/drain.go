@@ -36,7 +36,10 @@ func (a *API) drain(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	a.whileEmptying(w, r, func(ctx context.Context, node yr.Node) error {
+	a.whileEmptying(w, r, timeout, func(ctx context.Context, node yr.Node, used time.Duration) error {
+		if used > 0 {
+			timeout = max(timeout-used, time.Millisecond)
+		}
 		return a.options.Cluster.Drain(ctx, node, timeout)
 	})
 }
@@ -48,22 +51,40 @@ func (a *API) evict(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	a.whileEmptying(w, r, func(ctx context.Context, node yr.Node) error {
+	a.whileEmptying(w, r, max(grace, httpapi.DefaultDrain), func(ctx context.Context, node yr.Node, _ time.Duration) error {
 		return Evict(ctx, a.options.Cluster, node, grace)
 	})
 }
 
-// whileEmptying tells what still runs on a node until do has emptied it. A client
-// that goes away ends the waiting; the node stays cordoned.
-func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, do func(context.Context, yr.Node) error) {
+// vacate moves the applications with lasting folders off a node. It returns how long that took, or 0 if there were none.
+func (a *API) vacate(ctx context.Context, node yr.Node, timeout time.Duration, tell func(string)) (time.Duration, error) {
+	if a.options.Vacate == nil || timeout <= 0 { // the drain refuses such a timeout
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	began, hasMoved := time.Now(), false
+	err := a.options.Vacate(ctx, node, func(note string) {
+		hasMoved = true
+		tell(note)
+	})
+	if !hasMoved {
+		return 0, err
+	}
+	return time.Since(began), err
+}
+
+// whileEmptying first gives applications moveTime to leave a node. Then it tells what still runs there until do has
+// emptied it. A client that goes away ends the waiting; the node stays cordoned.
+func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, moveTime time.Duration,
+	do func(_ context.Context, _ yr.Node, used time.Duration) error,
+) {
 	node := yr.Node(r.PathValue("node"))
 	view, err := a.nodeView(r.Context(), node)
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- do(r.Context(), node) }()
 	controller := http.NewResponseController(w)
 	lines := json.NewEncoder(w)
 	lines.SetEscapeHTML(false)
@@ -76,6 +97,17 @@ func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, do func(cont
 		_ = lines.Encode(p) // a client that has gone cancels the context
 		_ = controller.Flush()
 	}
+	used, err := a.vacate(r.Context(), node, moveTime, func(note string) { tell(httpapi.DrainProgress{Node: node, Note: note}) })
+	if err != nil && !begun {
+		httpapi.Fail(w, err)
+		return
+	}
+	if err != nil {
+		tell(httpapi.DrainProgress{Node: node, Error: &httpapi.Error{Code: yr.CodeOf(err), Message: err.Error()}})
+		return
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- do(r.Context(), node, used) }()
 	ticks := time.NewTicker(progressInterval)
 	defer ticks.Stop()
 	for {

@@ -42,6 +42,7 @@ type DrainProgress struct {
 	Left      []yr.Remainder `json:"left,omitempty"`   // the first of what is still there, but for calls
 	More      int            `json:"more,omitempty"`   // how many others
 	Reason    string         `json:"reason,omitempty"` // why the numbers are too low
+	Note      string         `json:"note,omitempty"`   // about an application that moves before the drain; the line has no numbers
 	Done      bool           `json:"done,omitempty"`
 	Error     *Error         `json:"error,omitempty"`
 }

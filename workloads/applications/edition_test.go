@@ -38,8 +38,8 @@ func TestWorkersAvoidTheNodesThatWouldIgnoreTheirEdition(t *testing.T) {
 	}
 	p := Placement{Member: ownership.New(ownership.Options{Node: "own", Nodes: nodes, Require: requireBesideOldNode})}
 	without, with := pool.Spec{}, pool.Spec{Env: map[string]string{edition.Variable: "0.5"}}
-	p.Restrict(t.Context(), &without)
-	p.Restrict(t.Context(), &with)
+	_, _ = p.Restrict(t.Context(), &without)
+	_, _ = p.Restrict(t.Context(), &with)
 	require.Empty(t, without.Options.Affinities)
 	require.Equal(t, []string{"own", "new"}, with.Options.Affinities[0].Tests[0].Values)
 }

@@ -1,6 +1,6 @@
 package applications
 
-// Lasting folders: which paths a release may declare, which node has them, and why that node cannot be drained.
+// Lasting folders: which paths a release may declare, and which node has them.
 
 import (
 	"cmp"
@@ -126,17 +126,4 @@ func (r *release) addFileVariables(env map[string]string) {
 	} else if r.UsesAppData {
 		env[yr.UsesAppDataVariable] = "1"
 	}
-}
-
-// keepNode makes a drain of this node wait for as long as the node has lasting folders.
-func (a *Applications) keepNode() {
-	blocker := yr.Remainder{
-		What:   "an application with lasting folders",
-		Reason: "move it with `yr apps relocate APP --to NODE`, or remove it",
-	}
-	a.opt.Member.AddDrainBlocker(blocker, func() bool {
-		return slices.ContainsFunc(a.opt.Registry.All(), func(f *yr.Function) bool {
-			return f.Application != "" && f.Environment[yr.LastingNodeVariable] == string(a.opt.Member.Node)
-		})
-	})
 }

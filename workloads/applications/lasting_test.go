@@ -58,7 +58,8 @@ func TestTheWorkersOfEarlierReleasesFollowTheLastingFolders(t *testing.T) {
 		c.running(master)
 		require.Empty(t, master.opt.Member.DrainBlockers())
 
-		Placement{Member: master.opt.Member}.Restrict(t.Context(), &first)
+		_, err = Placement{Member: master.opt.Member}.Restrict(t.Context(), &first)
+		require.ErrorContains(t, err, "lasting folders are on node other, which is down or absent")
 		require.Equal(t, []string{"other"}, first.Options.Affinities[0].Tests[0].Values)
 		require.EqualValues(t, "other", first.Overcommit)
 	})

@@ -30,7 +30,7 @@ type Placement struct {
 }
 
 // Restrict adds a worker's requirements to its spec. It is pool.Options.Restrict.
-func (p Placement) Restrict(ctx context.Context, s *pool.Spec) {
+func (p Placement) Restrict(ctx context.Context, s *pool.Spec) (cordoned core.Node, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
 	defer cancel()
 	p.avoidOlderNodes(ctx, s)
@@ -38,6 +38,7 @@ func (p Placement) Restrict(ctx context.Context, s *pool.Spec) {
 	case s.Env[core.LastingNodeVariable] != "":
 		node := p.lastingNode(ctx, s)
 		requireNode(s, yr.LabelTest{Key: "NODE_ID", Values: []string{string(node)}}, node)
+		return p.checkLastingNode(ctx, node)
 	case s.Env[core.UsesAppDataVariable] != "" && s.Env[core.AppDataVariable] == "" && !p.SharedDir:
 		inNoPool := yr.LabelTest{Key: core.PoolLabel, Not: true}
 		nodes, err := p.Member.Nodes(ctx)
@@ -48,6 +49,31 @@ func (p Placement) Restrict(ctx context.Context, s *pool.Spec) {
 			requireNode(s, inNoPool, able[0].ID)
 		}
 	}
+	return "", nil
+}
+
+// checkLastingNode returns the node if it takes no other new work, and fails if it is down.
+func (p Placement) checkLastingNode(ctx context.Context, node core.Node) (cordoned core.Node, _ error) {
+	nodes, err := p.Member.Nodes(ctx)
+	if err != nil {
+		return "", nil //nolint:nilerr // workers also start while there is no leader
+	}
+	if problem := lastingNodeProblem(nodes, node); problem != "" && node != p.Member.Node {
+		return "", core.E("no room", core.ResourceNotEnough, "%s", problem)
+	}
+	if slices.ContainsFunc(nodes, func(n core.NodeView) bool { return n.ID == node && !n.State.AcceptsWork() }) {
+		return node, nil
+	}
+	return "", nil
+}
+
+// lastingNodeProblem says why no worker can reach lasting folders, or returns "".
+func lastingNodeProblem(nodes []core.NodeView, node core.Node) string {
+	if slices.ContainsFunc(nodes, func(n core.NodeView) bool { return n.ID == node && !n.Down() }) {
+		return ""
+	}
+	return "the application's lasting folders are on node " + string(node) + ", which is down or absent; " +
+		"start that node, or restore the files from a backup"
 }
 
 // avoidOlderNodes excludes the nodes that would ignore a worker's edition. They have joined after its deployment.

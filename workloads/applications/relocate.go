@@ -10,7 +10,6 @@ import (
 
 	"yr/pkg/functions"
 	core "yr/pkg/yr"
-	"yr/sdk/go/yr"
 	"yr/workloads/appspec"
 )
 
@@ -117,7 +116,7 @@ func (c *change) checkTarget(ctx context.Context, trial release, node core.Node)
 	}
 	trial.Node, trial.Number = node, trial.Number+1 // Placement keeps the current release's workers on its node
 	for _, f := range trial.functions(checkSequence) {
-		if !couldHold(nodes[at], &yr.InvokeOptions{CPU: f.CPU, Memory: f.Memory, CustomResources: f.Resources}) {
+		if !couldHoldService(nodes[at], f) {
 			return c.id.errorf(core.ResourceConfigError, "node %s is too small for service %s", node, serviceName(f))
 		}
 		if err := c.inspect(ctx, f); err != nil {

@@ -56,7 +56,14 @@ func (a *Applications) read(ctx context.Context, id ID) (appspec.View, error) {
 	case changing != 0:
 		return a.view(current, appspec.StateSwitching), nil
 	}
-	return a.view(current, appspec.StateReady), nil
+	v := a.view(current, appspec.StateReady)
+	if len(current.Manifest.Lasting) > 0 {
+		nodes, err := a.opt.Member.Nodes(ctx)
+		if problem := lastingNodeProblem(nodes, current.Node); err == nil && problem != "" {
+			v.State, v.Problems = appspec.StateDegraded, []string{problem}
+		}
+	}
+	return v, nil
 }
 
 // History returns the kept releases, the newest first.

@@ -271,9 +271,14 @@ func (sv *supervisor) syncOffer(w *localWorker) {
 }
 
 func (sv *supervisor) stopIfDue(w *localWorker) {
-	if m := sv.opt.Member; w.mustStop(time.Now(), m.ValidLease(fenceGrace), m.Draining()) {
+	if w.mustStop(time.Now(), sv.opt.Member.ValidLease(fenceGrace), sv.drains(w)) {
 		w.beginStop()
 	}
+}
+
+// drains reports whether a worker is to leave this node. A worker with lasting folders could run nowhere else.
+func (sv *supervisor) drains(w *localWorker) bool {
+	return sv.opt.Member.Draining() && w.env[core.LastingVariable] == ""
 }
 
 // run checks the workers' timeouts until the supervisor closes.
@@ -379,7 +384,7 @@ func (sv *supervisor) sync(ctx context.Context, holder string, s *syncRequest) m
 		for id, h := range s.Workers {
 			status := Exited
 			if w := sv.workers[id]; w != nil {
-				status = w.status(holder, sv.opt.Member.Draining())
+				status = w.status(holder, sv.drains(w))
 			}
 			if status != h.Seen {
 				updates[id] = status

@@ -47,8 +47,9 @@ type Agent interface {
 
 // Options configure Workers.
 type Options struct {
-	// Restrict keeps a worker on the nodes that have its files. It may be nil.
-	Restrict func(context.Context, *Spec)
+	// Restrict keeps a worker on the nodes that have its files. If only a cordoned node has them, it returns that node,
+	// and the worker starts there all the same. It may be nil.
+	Restrict func(context.Context, *Spec) (cordoned core.Node, _ error)
 	// Admit may refuse a worker on the node that would start it. It may be nil.
 	Admit func(context.Context, *Spec) error
 	// FreeMemory returns the bytes that this machine has left, if that is known. It may be nil.
@@ -164,10 +165,14 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if err := ws.addPins(ctx, &s); err != nil {
 		return r, err
 	}
+	var cordoned core.Node
 	if ws.opt.Restrict != nil {
-		ws.opt.Restrict(ctx, &s)
+		if cordoned, err = ws.opt.Restrict(ctx, &s); err != nil {
+			return r, err
+		}
 	}
 	o := &s.Options
+	o.IgnoresCordon = cordoned != ""
 	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
 	o.Further, o.ServesOthers = ctx.Value(optionalKey{}).(bool) // only pools set it
 	o.Further = o.Further && s.Loan.Node == ""
@@ -190,7 +195,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if place.Waits == "" || o.Overcommit {
 		s.Loan = Loan{}
 	}
-	place.Node = cmp.Or(s.Loan.Node, place.Node)
+	place.Node = cmp.Or(cordoned, s.Loan.Node, place.Node)
 	if place.Node == "" {
 		return r, place.NoRoom("no room")
 	}

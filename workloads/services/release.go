@@ -39,8 +39,12 @@ func (rev *revision) group() string { return "services/" + url.PathEscape(rev.f.
 func digest(s pool.Spec) string {
 	s.Job, s.Term, s.Overcommit, s.Loan = "", 0, "", pool.Loan{}
 	s.Options.Affinities = slices.DeleteFunc(slices.Clone(s.Options.Affinities), func(a yr.Affinity) bool { return !a.Required })
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%+v", s))) // %+v prints empty and nil alike, and the registry does not distinguish them
+	text := fmt.Sprintf("%+v", s) // %+v prints empty and nil alike, and the registry does not distinguish them
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(withoutNewerFields.Replace(text))))
 }
+
+// withoutNewerFields keeps digests equal to those of 0.5.0, so that both versions adopt each other's instances.
+var withoutNewerFields = strings.NewReplacer(" ServesOthers:false IgnoresCordon:false", "", " Loan:{Node: IsGuess:false}", "")
 
 func (rev *revision) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)

@@ -971,6 +971,7 @@ type Options struct {
 	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                                                                                                  // with placement: CPU and memory are taken although they are not free
 	Further           bool                   `protobuf:"varint,102,opt,name=further,proto3" json:"further,omitempty"`                                                                                                                        // with placement: others of its kind are at work, so it takes only room that has long been idle
 	ServesOthers      bool                   `protobuf:"varint,104,opt,name=serves_others,json=servesOthers,proto3" json:"serves_others,omitempty"`                                                                                          // with placement: others may wait for it, so waiting workers lend it their resources
+	IgnoresCordon     bool                   `protobuf:"varint,105,opt,name=ignores_cordon,json=ignoresCordon,proto3" json:"ignores_cordon,omitempty"`                                                                                       // with placement: no other node can run it, so it starts on a cordoned one
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1351,6 +1352,13 @@ func (x *Options) GetFurther() bool {
 func (x *Options) GetServesOthers() bool {
 	if x != nil {
 		return x.ServesOthers
+	}
+	return false
+}
+
+func (x *Options) GetIgnoresCordon() bool {
+	if x != nil {
+		return x.IgnoresCordon
 	}
 	return false
 }
@@ -6721,7 +6729,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\adevices\x18\x11 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x12;\n" +
 	"\x0ebundle_devices\x18\x12 \x03(\v2\x14.yr.wire.DeviceShareR\rbundleDevices\x12\x1a\n" +
 	"\bpriority\x18\x13 \x01(\x03R\bpriority\x12\x1c\n" +
-	"\tsignature\x18x \x01(\tR\tsignature\"\xcc\x11\n" +
+	"\tsignature\x18x \x01(\tR\tsignature\"\xf3\x11\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -6780,7 +6788,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"overcommit\x18e \x01(\bR\n" +
 	"overcommit\x12\x18\n" +
 	"\afurther\x18f \x01(\bR\afurther\x12#\n" +
-	"\rserves_others\x18h \x01(\bR\fservesOthers\x1aB\n" +
+	"\rserves_others\x18h \x01(\bR\fservesOthers\x12%\n" +
+	"\x0eignores_cordon\x18i \x01(\bR\rignoresCordon\x1aB\n" +
 	"\x14CustomResourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a:\n" +

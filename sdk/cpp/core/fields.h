@@ -29,9 +29,9 @@ namespace Options { enum { kName = 1, kNamespace = 2, kCpu = 3, kMemory = 4, kCu
     kAffinities = 23, kPreferredInOrder = 24, kRequiredInOrder = 25, kPreferredOrFail = 26, kResourceGroup = 27,
     kBundle = 28, kGroup = 29, kPreemptible = 30, kPorts = 31, kFunction = 32, kCodePaths = 33,
     kRecoverTimeoutMs = 34, kLanguage = 35, kHandler = 36, kRuntime = 37, kPlacement = 100, kOvercommit = 101,
-    kFurther = 102, kServesOthers = 104, kAccount = 110, kSelectiveRetries = 160, kRetryExceptions = 161,
-    kConcurrencyGroups = 162, kMethodGroups = 163, kHandleObject = 190, kEndWithHandles = 191,
-    kMethodAttempts = 192, kWaitForNode = 193 }; }
+    kFurther = 102, kServesOthers = 104, kIgnoresCordon = 105, kAccount = 110, kSelectiveRetries = 160,
+    kRetryExceptions = 161, kConcurrencyGroups = 162, kMethodGroups = 163, kHandleObject = 190,
+    kEndWithHandles = 191, kMethodAttempts = 192, kWaitForNode = 193 }; }
 namespace DeviceShare { enum { kType = 1, kModel = 2, kId = 3, kThousandths = 4 }; }
 namespace WorkerAssignment { enum { kJob = 1, kTenant = 2, kInstanceId = 3, kConcurrency = 4, kNamespace = 5,
     kCreate = 6, kNode = 7, kCodePaths = 8, kPool = 9, kOptions = 10, kHirer = 11, kHire = 12, kHirerTag = 13,

@@ -52,12 +52,13 @@ type InvokeOptions struct {
 
 	// Of the instances that a daemon makes for services, tasks, actors and jobs.
 
-	Placement    string // what has found room for it on the client's node, where it runs or nowhere
-	NoCPU        bool   // reserve no CPU, whatever the field CPU says
-	ServesOthers bool   // with Placement: others may wait for it, so waiting workers lend it their resources
-	Overcommit   bool   // with Placement: it starts also if CPU and memory are not free
-	Account      string // whose fair share the worker counts against; empty: the program's
-	Further      bool   // with Placement: others of its kind are at work, so it takes only room that has long been idle
+	Placement     string // what has found room for it on the client's node, where it runs or nowhere
+	NoCPU         bool   // reserve no CPU, whatever the field CPU says
+	ServesOthers  bool   // with Placement: others may wait for it, so waiting workers lend it their resources
+	IgnoresCordon bool   // with Placement: no other node can run it, so it starts on a cordoned one
+	Overcommit    bool   // with Placement: it starts also if CPU and memory are not free
+	Account       string // whose fair share the worker counts against; empty: the program's
+	Further       bool   // with Placement: others of its kind are at work, so it takes only room that has long been idle
 }
 
 // Affinity is a rule about where a worker runs: on a node with such labels, or with instances
@@ -109,7 +110,7 @@ func (o *InvokeOptions) Message() (*wirepb.Options, error) {
 	}
 	w.Name, w.Namespace, w.GetIfExists, w.Detached = o.Name, o.Namespace, o.GetIfExists, o.Detached
 	w.RecoverRetryTimes, w.RecoverTimeoutMs = uint32(o.RecoverRetryTimes), recoverTimeout.Milliseconds() //nolint:gosec // as above
-	w.ServesOthers = o.ServesOthers
+	w.ServesOthers, w.IgnoresCordon = o.ServesOthers, o.IgnoresCordon
 	w.Placement, w.Overcommit, w.Further, w.Account = o.Placement, o.Overcommit, o.Further, o.Account
 	w.IsAsync, w.Ordered = o.Async, !o.Unordered && !o.Async && w.Concurrency == 1
 	w.IdleTimeoutS = int64((o.IdleTimeout + time.Second - 1) / time.Second)

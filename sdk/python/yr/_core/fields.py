@@ -41,9 +41,10 @@ OPTIONS: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("cpu", "
     29: ("group", "s"), 30: ("preemptible", "b"), 31: ("ports", [PORT]), 32: ("function", "s"),
     33: ("code_paths", ["s"]), 34: ("recover_timeout_ms", "i"), 35: ("language", "s"), 36: ("handler", "s"),
     37: ("runtime", "s"), 100: ("placement", "s"), 101: ("overcommit", "b"), 102: ("further", "b"),
-    104: ("serves_others", "b"), 110: ("account", "s"), 160: ("selective_retries", "b"), 161: ("retry_exceptions", "y"),
-    162: ("concurrency_groups", ("map", "u")), 163: ("method_groups", ("map", "s")), 190: ("handle_object", "y"),
-    191: ("end_with_handles", "b"), 192: ("method_attempts", "u"), 193: ("wait_for_node", "b")}
+    104: ("serves_others", "b"), 105: ("ignores_cordon", "b"), 110: ("account", "s"), 160: ("selective_retries", "b"),
+    161: ("retry_exceptions", "y"), 162: ("concurrency_groups", ("map", "u")), 163: ("method_groups", ("map", "s")),
+    190: ("handle_object", "y"), 191: ("end_with_handles", "b"), 192: ("method_attempts", "u"),
+    193: ("wait_for_node", "b")}
 DEVICE_SHARE: dict[int, Any] = {1: ("type", "s"), 2: ("model", "s"), 3: ("id", "i"), 4: ("thousandths", "i")}
 WORKER_ASSIGNMENT: dict[int, Any] = {1: ("job", "s"), 2: ("tenant", "s"), 3: ("instance_id", "y"),
     4: ("concurrency", "u"), 5: ("namespace", "s"), 6: ("create", "y"), 7: ("node", "s"), 8: ("code_paths", ["s"]),

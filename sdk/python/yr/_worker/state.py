@@ -87,7 +87,7 @@ class State:
         id = f"{self._id}-{code.code_id.hex()[:16]}-{uuid.uuid4()}"
         # These options describe where and how this worker was started, and do not apply to a restored instance.
         of_worker = dict(code_paths=[], language="", handler="", placement="", overcommit=False, further=False)
-        of_worker.update(serves_others=False, handle_object=b"", end_with_handles=False)
+        of_worker.update(serves_others=False, ignores_cordon=False, handle_object=b"", end_with_handles=False)
         options = control.encode(control.OPTIONS, {**self._assignment["options"], **of_worker})
         data = pickle.dumps((code[:4], _dumps(instance)), protocol=5)
         namespace = self._assignment["options"]["namespace"] or self._assignment["namespace"]
