@@ -263,6 +263,29 @@ func (w *world) storageTrouble() {
 	}
 }
 
+// interruptLoading restarts all nodes without their memory. One of them then pauses, or loses the leader, while it
+// loads its slots.
+func (w *world) interruptLoading() {
+	w.faults++
+	nodes := slices.DeleteFunc(w.alive(), func(m *member) bool { return m.leaving })
+	for _, m := range nodes {
+		m.crash()
+		m.table, m.blank = keys.NewMemory(), true
+		w.after(time.Duration(100+w.rand.IntN(500))*time.Millisecond, m.start)
+	}
+	slow := nodes[w.rand.IntN(len(nodes))]
+	w.shelf.slowNode = slow
+	w.run(time.Second)
+	w.until(time.Minute, slow.IsLoading)
+	w.run(time.Duration(w.rand.IntN(3000)) * time.Millisecond)
+	slow.mute = w.now.Add(time.Duration(6+w.rand.IntN(10)) * time.Second)
+	if w.rand.IntN(2) == 0 {
+		slow.paused = slow.mute
+	}
+	w.log("%s is away for %v while it loads", slow.id, slow.mute.Sub(w.now))
+	w.shelf.slowNode = nil
+}
+
 func TestDurableKeysAreLinearizable(t *testing.T) {
 	seeds.Run(t, 6, func(t *testing.T, seed uint64) {
 		w, stop := newWorld(seed, 0), false
@@ -284,7 +307,7 @@ func TestDurableKeysAreLinearizable(t *testing.T) {
 		for caller := range uint64(6) {
 			(&durableClient{history: h, stop: &stop, fences: fences, attempt: keys.Attempt{Caller: caller + 1}}).act()
 		}
-		for _, fault := range slices.Repeat([]func(){w.trouble, w.storageTrouble}, 3) {
+		for _, fault := range append(slices.Repeat([]func(){w.trouble, w.storageTrouble}, 3), w.interruptLoading) {
 			w.nuisances(5)
 			settle()
 			w.run(time.Duration(w.rand.IntN(3000)) * time.Millisecond)

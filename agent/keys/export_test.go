@@ -1,6 +1,9 @@
 package keys
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Describe tells how a node stands to its slots and to the others.
 func (n *Node) Describe() string {
@@ -14,6 +17,11 @@ func (n *Node) Describe() string {
 		s += fmt.Sprint(" | ", p.node, " sent ", p.sent, " acked ", p.acked, " waits ", len(p.waits), " stuck ", len(p.stuck), " handed ", p.handed, " anew ", p.anew, " deaf ", p.deaf, " strange ", len(p.strange), " whole ", len(p.whole), " gone ", p.gone, " stalled ", p.stalled, " early ", len(p.early))
 	}
 	return s
+}
+
+// IsLoading reports whether a slot waits for the second level.
+func (n *Node) IsLoading() bool {
+	return slices.ContainsFunc(n.slots, func(s slot) bool { return s.loading })
 }
 
 // ForgetSaves makes the pending saves look like those of a writer that is gone.

@@ -61,6 +61,9 @@ type slot struct {
 	stopped uint64 // map with which the former home has stopped
 	first   uint64 // lower versions of its keys were given out before this daemon opened it
 
+	homeTerm    uint32 // counts how often this node has become the home; a load belongs to one term
+	loadDropped bool   // the slot is loading, but the load was of an earlier term
+
 	promisedUntil time.Time // of a replica: it does not take over before (replicalease.go)
 	renewsLeases  bool      // of a home: see mayServeSlowWork
 	inherited     bool      // the records are those of the previous daemon, which alone knew what requests had taken effect
@@ -301,6 +304,7 @@ func (n *Node) takeSeats(members []*peer) {
 		case replica, seated(members, m.Standby(i)):
 			n.stop(at)
 			s.role = roleReplica
+			s.endGathering()
 			if m.Sync[i] == yr.SlotHandingOver && home != nil && s.since != m.Since[i] {
 				if end, recalling := recallEnds[at]; recalling {
 					n.reportStoppedAt(end, home, at)
@@ -310,6 +314,7 @@ func (n *Node) takeSeats(members []*peer) {
 			}
 		default:
 			n.stop(at)
+			s.endGathering()
 			if s.role = roleNone; s.born != 0 {
 				n.records.clear(at)
 			}
@@ -333,6 +338,7 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica, former *peer) {
 	s.lastHome = m.Version
 	if s.role != roleHome {
 		s.role, s.open = roleHome, false
+		s.homeTerm, s.loadDropped = s.homeTerm+1, s.loading
 		s.order.becomeHome(m.Since[at])
 	}
 	if s.open && s.born == m.Born[at] {
@@ -348,6 +354,9 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica, former *peer) {
 		return
 	}
 	if s.gather == m.Born[at] {
+		if s.loadDropped { // this node was no member for a while
+			n.load(at)
+		}
 		return
 	}
 	if s.born != m.Born[at] {
@@ -384,6 +393,9 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica, former *peer) {
 	}
 	n.accompany(s, at, replica)
 }
+
+// endGathering is for a slot that has opened, or has gone to another home.
+func (s *slot) endGathering() { s.gather, s.hurried, s.loading, s.loadDropped = 0, 0, false, false }
 
 // openGathered opens the slots that begin anew and need nothing more from the second level.
 func (n *Node) openGathered() {
@@ -439,7 +451,8 @@ func (n *Node) open(at yr.Slot) {
 	if s.inherited || s.gather != 0 {
 		n.assumeDeletedReceipts(s)
 	}
-	s.open, s.gather, s.unconfirmed = true, 0, nil
+	s.open, s.unconfirmed = true, nil
+	s.endGathering()
 	if s.inherited {
 		s.inherited, s.unsureUntil = false, n.now+Patience.Milliseconds()
 	}

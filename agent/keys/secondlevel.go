@@ -321,9 +321,12 @@ func (n *Node) hurry(at yr.Slot) {
 // load learns what the second level has of a slot that begins from nothing.
 func (n *Node) load(at yr.Slot) {
 	s := &n.slots[at]
-	s.loading = true
-	birth := s.gather
-	current := func() bool { return s.gather == birth && s.role == roleHome && !s.open }
+	if s.loadDropped {
+		s.hurried = 0
+	}
+	s.loading, s.loadDropped = true, false
+	birth, term := s.gather, s.homeTerm // a load that has skipped records must not open the slot in a later term
+	current := func() bool { return s.gather == birth && s.homeTerm == term && s.role == roleHome && !s.open }
 	n.secondLevel.Load(at, func(key []byte, r *Record) {
 		n.home.lastStoredRead = n.now
 		if !current() {
