@@ -262,6 +262,31 @@ func TestWatchMissesNothing(t *testing.T) {
 	})
 }
 
+func TestANewWatchReachesTheRevisionOfEveryRead(t *testing.T) {
+	behaviour(t, func(t *testing.T, s durable.Store, _ *testClock) {
+		first := apply(t, s, durable.Txn{Do: []durable.Write{put("other", "0")}}).Revision
+		for name, write := range map[string]durable.Write{
+			"a write of another key":        put("other", "1"),
+			"the deletion of a missing key": {Key: "w/missing", Delete: true},
+		} {
+			apply(t, s, durable.Txn{Do: []durable.Write{write}})
+			page, err := s.Range(t.Context(), "w/", "w0", 1)
+			require.NoError(t, err)
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			changes, err := s.Watch(ctx, "w/", first)
+			require.NoError(t, err)
+			reached := first
+			for step := range changes {
+				if reached = step.Revision; reached >= page.Revision {
+					cancel()
+				}
+			}
+			cancel()
+			require.Equal(t, page.Revision, reached, name)
+		}
+	})
+}
+
 func TestSlowWatchReadsHistory(t *testing.T) {
 	behaviour(t, func(t *testing.T, s durable.Store, _ *testClock) {
 		changes, err := s.Watch(t.Context(), "", 0)

@@ -136,11 +136,12 @@ func (m *machine) apply(index, term uint64, e *entry) ([]outcome, error) {
 	if err := s.batch.Commit(pebble.NoSync); err != nil {
 		return nil, err
 	}
+	isNewRevision := s.meta.revision != m.meta.revision
 	m.set(s.meta)
 	if len(s.named) > 0 {
 		m.settled(s.named)
 	}
-	if len(s.events) > 0 {
+	if isNewRevision { // also without events, as when a missing key is deleted: a watch must reach what a read has seen
 		m.changed(s.events, s.meta.revision, generation)
 	}
 	if s.due != 0 {
