@@ -3,8 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -21,7 +21,7 @@ func Tenants(ctx context.Context, c *client.Client, out *Output) error {
 		var shared int64
 		var reached []string
 		for _, s := range v.Shares {
-			if s.Quota == quota.NameOf(quota.SharedMemory) {
+			if s.Quota == quota.SharedMemory {
 				shared += s.Used
 			}
 			if s.Reached && !slices.Contains(reached, s.Quota) {
@@ -63,7 +63,7 @@ func ShowTenant(ctx context.Context, c *client.Client, tenant yr.Tenant, out *Ou
 
 func printTenant(v httpapi.TenantView, out *Output) error {
 	return out.Value(v, func() {
-		out.Printf("tenant %s is %s; valid tokens: %d\n\n", Plain(string(v.Name)), v.State, v.Tokens)
+		out.Printf("tenant %s is %s; valid tokens: %d\n\n", string(v.Name), v.State, v.Tokens)
 		out.Table([]any{"QUOTA", "NODE", "USED", "LIMIT"}, limitRows(v))
 		var kinds []string
 		for _, usage := range v.Stored {
@@ -77,12 +77,13 @@ func printTenant(v httpapi.TenantView, out *Output) error {
 
 // limitRows has a row for each share of a node, and for each other amount that is used or set.
 func limitRows(v httpapi.TenantView) (rows [][]any) {
-	used := map[string]int64{}
+	used := map[string]float64{}
 	for name := range v.Quota {
 		used[name] = 0
 	}
-	used[quota.NameOf(quota.Instances)], used[quota.NameOf(quota.CPU)] = int64(v.Workers), int64(v.CPU)
-	used[quota.NameOf(quota.Memory)], used[quota.NameOf(quota.Stored)] = int64(v.MemoryMB)<<20, storedBytes(v)
+	maps.Copy(used, v.Resources)
+	used[quota.Instances], used[quota.CPU] = float64(v.Workers), math.Floor(v.CPU)
+	used[quota.Memory], used[quota.Stored] = math.Floor(v.MemoryMB)*(1<<20), float64(storedBytes(v))
 	for _, s := range v.Shares {
 		delete(used, s.Quota)
 	}
@@ -90,26 +91,29 @@ func limitRows(v httpapi.TenantView) (rows [][]any) {
 		limit, isSet := v.Quota[name]
 		if !isSet {
 			limit = -1
-		} else if strings.HasSuffix(name, "_mb") {
+		} else if isInMB(name) {
 			limit *= 1 << 20
 		}
-		rows = append(rows, []any{name, "all", formatAmount(name, used[name]), formatAmount(name, int64(limit))})
+		rows = append(rows, []any{name, "all", formatAmount(name, used[name]), formatAmount(name, limit)})
 	}
 	for _, s := range v.Shares {
-		rows = append(rows, []any{s.Quota, cmp.Or(s.Node, "all"), formatAmount(s.Quota, s.Used), formatAmount(s.Quota, s.Limit)})
+		used, limit := formatAmount(s.Quota, float64(s.Used)), formatAmount(s.Quota, float64(s.Limit))
+		rows = append(rows, []any{s.Quota, cmp.Or(s.Node, "all"), used, limit})
 	}
 	return rows
 }
 
+func isInMB(name string) bool { return strings.HasSuffix(name, "_mb") && !quota.IsOfResource(name) }
+
 // formatAmount formats a count, or the bytes of a quota in MB.
-func formatAmount(name string, amount int64) string {
+func formatAmount(name string, amount float64) string {
 	switch {
 	case amount < 0:
 		return "none"
-	case strings.HasSuffix(name, "_mb"):
-		return yr.FormatBytes(amount)
+	case isInMB(name):
+		return yr.FormatBytes(int64(amount))
 	}
-	return fmt.Sprint(amount)
+	return quota.Format(amount)
 }
 
 // ChangeTenant changes a tenant, and shows it.

@@ -53,7 +53,8 @@ func (a *app) tenantQuota() *cobra.Command {
 		Short: "Change a tenant's quota on all nodes",
 		Long: `The names are those of the quota file, and a value replaces that of the file.
 NAME=default removes the value again. Workers over a lowered quota are evicted.`,
-		Args: usageArgs(cobra.MinimumNArgs(2)),
+		Example: `  yr tenants quota lab max_cpu=8000 max_gpus=4 max_resource.ssd=2`,
+		Args:    usageArgs(cobra.MinimumNArgs(2)),
 	}, func(ctx context.Context, at *client.Client, args []string) error {
 		change := httpapi.TenantChange{Quota: map[string]float64{}}
 		for _, pair := range args[1:] {

@@ -22,14 +22,15 @@ func (l *Ledger) checkQuota(c *Claim) error {
 
 // quotaRefusal checks a claim as if some workers had exited.
 func (l *Ledger) quotaRefusal(c *Claim, exited []*Claim) *quota.Refusal {
-	if l.opt.Quotas == nil {
+	if !l.opt.Quotas.IsLimited(c.Tenant) {
 		return nil
 	}
-	return l.opt.Quotas.Admit(c.Tenant, c.quotaNeed(), func() (used quota.Use) {
+	return l.opt.Quotas.Admit(c.Tenant, c.quotaNeed(), func() quota.Use {
+		used := quota.Use{}
 		l.queue.visits += len(l.rows)
 		for _, r := range l.rows {
 			if r.owner.Tenant == c.Tenant && !slices.Contains(exited, r.worker) {
-				used = used.Plus(r.quotaUse())
+				used.Add(r.quotaUse(), 1)
 			}
 		}
 		return used
@@ -58,19 +59,15 @@ func (l *Ledger) reclaimQuota(c *Claim) bool {
 	return false
 }
 
-func useOf(processes float64, resources yr.Resources) quota.Use {
-	return quota.Use{quota.Instances: processes, quota.CPU: resources[yr.CPU].Float(), quota.Memory: resources[yr.Memory].Float()}
-}
-
 // quotaNeed is what the claim would add to its tenant's use.
 func (c *Claim) quotaNeed() quota.Use {
 	switch {
 	case c.forBundles():
-		return useOf(0, c.Need)
+		return quota.UseOf(0, c.Need)
 	case c.InGroup():
-		return useOf(1, nil)
+		return quota.UseOf(1, nil)
 	}
-	return useOf(1, c.Need)
+	return quota.UseOf(1, c.Need)
 }
 
 // quotaUse is what the reservation adds to its tenant's use. Promises and handovers are checked when they become workers
@@ -81,15 +78,15 @@ func (r *reservation) quotaUse() quota.Use {
 	case r.purpose == forWorker:
 		return r.worker.quotaNeed()
 	case r.purpose == forBundle:
-		return useOf(0, r.plan.Take)
+		return quota.UseOf(0, r.plan.Take)
 	}
-	return quota.Use{}
+	return nil
 }
 
 // QuotaUse lists the workers and bundles that count against quotas on this node.
 func (l *Ledger) QuotaUse() (list []quota.Worker) {
 	for _, r := range l.rows {
-		if use := r.quotaUse(); use != (quota.Use{}) {
+		if use := r.quotaUse(); len(use) > 0 {
 			list = append(list, quota.Worker{ID: r.id, Tenant: r.owner.Tenant, Born: r.created, Use: use})
 		}
 	}

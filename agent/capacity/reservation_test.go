@@ -165,14 +165,17 @@ func (m *model) verify() {
 		}
 		if !w.stopped && !w.InGroup() {
 			wantCPU[w.Account] += w.Options.GetCpu()
+			wantUse.Add(quota.Use{quota.GPUs: w.Need[anyGPU].Float()}, 1)
 		}
 	}
 	for _, b := range m.bundles {
 		wantCPU[b.account] += b.need[yr.CPU].Float()
+		wantUse.Add(quota.Use{quota.GPUs: b.need[anyGPU].Float()}, 1)
 	}
 	for cpu := range maps.Values(wantCPU) {
 		wantUse[quota.CPU] += cpu
 	}
+	maps.DeleteFunc(wantUse, func(_ string, amount float64) bool { return amount == 0 })
 	for _, o := range m.promises {
 		wantCPU[o.GetAccount()] += o.GetCpu()
 	}
@@ -184,7 +187,7 @@ func (m *model) verify() {
 	}
 	for _, w := range m.QuotaUse() {
 		if w.Tenant == "" {
-			use = use.Plus(w.Use)
+			use.Add(w.Use, 1)
 		}
 	}
 	require.Equal(m.t, wantCPU, cpu)

@@ -117,6 +117,6 @@ func (s *Session[W]) explainFull(err error) error {
 	if refusal := meter.Admit(s.tenant, billingStep); refusal != nil {
 		return yr.Wrap("no memory for a key", yr.StoreFull, refusal)
 	}
-	advice := share.Advice(yr.TenantShare{Tenant: s.tenant, Quota: quota.NameOf(quota.SharedMemory)})
+	advice := share.Advice(yr.TenantShare{Tenant: s.tenant, Quota: quota.SharedMemory})
 	return fmt.Errorf("%w. If `yr status` shows tenant %s at its share of a node, %s", err, s.tenant, advice)
 }

@@ -22,7 +22,7 @@ func withFourGPUs(n *node) {
 }
 
 func withQuotaOfTwoCores(n *node) {
-	limits := quota.LimitsOf(-1, 2000)
+	limits := quota.Limits{quota.CPU: 2000}
 	n.quotas = quota.New(quota.Options{Limits: map[yr.Tenant]quota.Limits{yr.DefaultTenant: limits}})
 }
 

@@ -15,6 +15,8 @@ type TenantView struct {
 	Workers  int     `json:"workers"`
 	CPU      float64 `json:"cpu"`       // millicores that its workers have asked for
 	MemoryMB float64 `json:"memory_mb"` // likewise
+	// Resources has the cards and custom resources that its workers have asked for, by the names of their quotas.
+	Resources map[string]float64 `json:"resources,omitempty"`
 
 	Stored []yr.RecordUsage `json:"stored"` // on the masters
 	Shares []NodeShare      `json:"shares"`

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"yr/gateway/client"
@@ -61,6 +62,11 @@ func (h *Handler) change(r *http.Request) (any, error) {
 	body.DisallowUnknownFields()
 	if err := body.Decode(&change); err != nil {
 		return nil, yr.E("change a tenant", yr.ParamInvalid, `the body must be like {"suspended": true, "quota": {"max_cpu": 8000}}: %v`, err)
+	}
+	if slices.ContainsFunc(slices.Collect(maps.Keys(change.Quota)), quota.IsOfResource) {
+		if err := h.RequireRelease("a quota of cards or custom resources", "0.6"); err != nil {
+			return nil, err
+		}
 	}
 	if err := h.store(r.Context(), tenant, func(record *tenants.Record) error { return apply(change, record) }); err != nil {
 		return nil, err

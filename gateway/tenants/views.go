@@ -11,6 +11,7 @@ import (
 
 	"yr/gateway/client"
 	"yr/gateway/httpapi"
+	"yr/pkg/quota"
 	"yr/pkg/yr"
 )
 
@@ -26,8 +27,10 @@ func (h *Handler) list(r *http.Request) (any, error) {
 
 func (h *Handler) newView(tenant yr.Tenant) *httpapi.TenantView {
 	v := &httpapi.TenantView{
-		Name: tenant, State: "active", Quota: h.Quotas.Limits(tenant).ByName(), Stored: []yr.RecordUsage{}, Shares: []httpapi.NodeShare{},
+		Name: tenant, State: "active", Quota: map[string]float64{}, Resources: map[string]float64{},
+		Stored: []yr.RecordUsage{}, Shares: []httpapi.NodeShare{},
 	}
+	maps.Copy(v.Quota, h.Quotas.Limits(tenant))
 	if record := h.Registry.All()[tenant]; record.Removing {
 		v.State = "removing"
 	} else if record.Suspended {
@@ -89,10 +92,22 @@ func addWorkers(ctx context.Context, api *client.Client, only yr.Tenant, of func
 		for _, w := range page.Items {
 			if v := of(w.Tenant); w.PID != 0 {
 				v.Workers, v.CPU, v.MemoryMB = v.Workers+1, v.CPU+w.Resources[yr.CPU], v.MemoryMB+w.Resources[yr.Memory]
+				addResources(v, w.Resources)
 			}
 		}
 		if len(page.Items) < filter.Limit {
 			return err
 		}
 	}
+}
+
+// addResources adds the cards and custom resources of a worker.
+func addResources(v *httpapi.TenantView, amounts map[string]float64) {
+	resources := yr.Resources{}
+	for name, amount := range amounts {
+		resources[name] = yr.Amount(amount)
+	}
+	use := quota.UseOf(0, resources)
+	maps.DeleteFunc(use, func(name string, _ float64) bool { return !quota.IsOfResource(name) })
+	quota.Use(v.Resources).Add(use, 1)
 }

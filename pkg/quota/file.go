@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
-	"strings"
 
 	"yr/pkg/yr"
 )
@@ -43,18 +41,17 @@ func Parse(text []byte) (map[yr.Tenant]Limits, error) {
 }
 
 func readLimits(d *json.Decoder) (Limits, error) {
-	l := unlimited
+	l := Limits{}
 	err := readObject(d, func(name string) error {
-		i := slices.Index(names[:], name)
-		if i < 0 {
-			return fmt.Errorf("%.60q is not a quota; use %s", name, strings.Join(names[:], ", "))
+		if err := checkName(name); err != nil {
+			return fmt.Errorf("%.60q is not a quota; %w", name, err)
 		}
 		value, err := d.Token()
 		n, ok := value.(float64)
 		if err == nil && (!ok || n < -1 || n != math.Trunc(n)) {
 			return fmt.Errorf("%s must be a whole number, or -1 for no limit", name)
 		}
-		l[i] = n
+		l.set(name, n)
 		return err
 	})
 	return l, err

@@ -63,6 +63,25 @@ type report struct {
 	Limits  map[yr.Tenant]Limits    `json:"limits,omitempty"`
 	Workers []Worker                `json:"workers,omitempty"`
 	Cooling map[yr.Tenant]time.Time `json:"cooling,omitempty"`
+
+	// ResourceLimits has the limits of cards and custom resources, with which 0.5.0 could not read Limits.
+	ResourceLimits map[yr.Tenant]Limits `json:"resource_limits,omitempty"`
+}
+
+// reportOf returns a report with the limits of a quota file.
+func reportOf(file map[yr.Tenant]Limits) report {
+	r := report{Limits: map[yr.Tenant]Limits{}, ResourceLimits: map[yr.Tenant]Limits{}}
+	for tenant, limits := range file {
+		r.Limits[tenant] = Limits{}
+		for name, limit := range limits {
+			if IsOfResource(name) {
+				r.ResourceLimits[tenant] = limits
+			} else {
+				r.Limits[tenant][name] = limit
+			}
+		}
+	}
+	return r
 }
 
 // snapshot holds the usage of the tenants that have limits. It is immutable.
@@ -105,7 +124,8 @@ func (l *Ledger) Close(ctx context.Context) error {
 	return nil
 }
 
-// Admit returns nil if a tenant may start a worker. It calls localUse only for a tenant with limits, and does not block.
+// Admit returns nil if a tenant may start a worker. It calls localUse only for a tenant with limits, changes the result,
+// and does not block.
 func (l *Ledger) Admit(tenant yr.Tenant, need Use, localUse func() Use) *Refusal {
 	a := (*l.snapshot.Load())[tenant]
 	if a == nil {
@@ -116,19 +136,25 @@ func (l *Ledger) Admit(tenant yr.Tenant, need Use, localUse func() Use) *Refusal
 	}
 	used := localUse()
 	for _, w := range a.remoteWorkers {
-		used = used.Plus(w.Use)
+		used.Add(w.Use, 1)
 	}
 	return a.limits.Admit(tenant, used, need, time.Until(a.cooling))
 }
 
-// Limits returns a tenant's present limits. It does not block, and a nil Ledger limits nothing.
+// IsLimited reports whether a tenant has a quota or is suspended. It does not block.
+func (l *Ledger) IsLimited(tenant yr.Tenant) bool {
+	return l != nil && (*l.snapshot.Load())[tenant] != nil
+}
+
+// Limits returns a tenant's present limits, which the caller must not modify. It does not block, and a nil
+// Ledger limits nothing.
 func (l *Ledger) Limits(tenant yr.Tenant) Limits {
 	if l != nil {
 		if a := (*l.snapshot.Load())[tenant]; a != nil {
 			return a.limits
 		}
 	}
-	return unlimited
+	return nil
 }
 
 // StoredLimits returns the bytes that tenants may store. The caller must not modify the map.
@@ -138,11 +164,19 @@ func (p snapshot) storedLimits() map[yr.Tenant]int64 {
 	const maxMB = 1 << 32 // keeps sums and percentages from overflowing
 	limits := map[yr.Tenant]int64{}
 	for tenant, a := range p {
-		if mb := a.limits[Stored]; mb >= 0 {
+		if mb := a.limits.Of(Stored); mb >= 0 {
 			limits[tenant] = int64(min(mb, maxMB)) << 20
 		}
 	}
 	return limits
+}
+
+// accountOf adds the account if it is missing. It is for a snapshot that is being built.
+func (p snapshot) accountOf(tenant yr.Tenant) *account {
+	if p[tenant] == nil {
+		p[tenant] = &account{limits: Limits{}}
+	}
+	return p[tenant]
 }
 
 func (l *Ledger) key() string { return prefix + string(l.opt.Self) }
@@ -156,10 +190,10 @@ func (l *Ledger) update(change func()) {
 	reports := append(slices.Collect(maps.Values(l.others)), report{Limits: l.opt.Limits, Cooling: l.cooling})
 	for _, r := range reports {
 		for tenant, limits := range r.Limits {
-			if p[tenant] == nil {
-				p[tenant] = &account{limits: limits}
-			}
-			p[tenant].limits = p[tenant].limits.stricter(limits)
+			p.accountOf(tenant).limits.tighten(limits)
+		}
+		for tenant, limits := range r.ResourceLimits {
+			p.accountOf(tenant).limits.tighten(limits)
 		}
 	}
 	p.override(l.decided)
@@ -243,7 +277,7 @@ func (l *Ledger) evict(p snapshot) report {
 			local[w.Tenant] = append(local[w.Tenant], w)
 		}
 	}
-	own := report{Limits: l.opt.Limits}
+	own := reportOf(l.opt.Limits)
 	for tenant, workers := range local {
 		victims := p[tenant].limits.Evict(slices.Concat(workers, p[tenant].remoteWorkers))
 		for _, w := range workers {

@@ -4,9 +4,10 @@ package quota
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"yr/pkg/yr"
@@ -15,55 +16,25 @@ import (
 // CoolDown is how long a tenant gets no new workers after an eviction.
 const CoolDown = 10 * time.Second
 
-// The amounts that a quota bounds. They index Use and Limits.
-const (
-	Instances = iota // worker processes of any kind
-	CPU              // millicores
-	Memory           // MB
-	Stored           // MB of records; no worker uses any, and the masters enforce it
+// Use is the sum of the resources that workers have requested, by the names of their quotas.
+type Use map[string]float64
 
-	// Package share enforces the following amounts. All but ActorMessages apply to each node.
-	SharedMemory  // MB
-	Spilled       // MB of objects and values in the disk tier
-	Jobs          // submitted jobs that have not ended
-	AsyncCalls    // asynchronous calls of services that have not ended
-	ActorMessages // stored messages, timers and dead letters
-	Sessions      // of programs and of clients of the data system
-	Requests      // HTTP requests in progress
-	WriteBacks    // values of keys that wait for the second level
-)
+// Limits is the quota of one tenant, by name. A missing amount is not limited. Limits that are shared never change.
+type Limits map[string]float64
 
-// names are the keys of the quota file.
-var names = [...]string{
-	"max_instances", "max_cpu", "max_memory_mb", "max_stored_mb", "max_shared_memory_mb", "max_spilled_mb",
-	"max_jobs", "max_async_calls", "max_actor_messages", "max_sessions", "max_requests", "max_write_backs",
-}
-
-// NameOf returns the name of an amount, such as "max_cpu".
-func NameOf(amount int) string { return names[amount] }
-
-// Use is the sum of the resources that workers have requested.
-type Use [len(names)]float64
-
-// Limits is the quota of one tenant. A negative amount is not set.
-type Limits [len(names)]float64
-
-var unlimited = LimitsOf()
-
-// LimitsOf returns limits that begin with the given amounts. The others are not set.
-func LimitsOf(amounts ...float64) (l Limits) {
-	for i := copy(l[:], amounts); i < len(l); i++ {
-		l[i] = -1
+// Of returns the limit of an amount, or -1 if there is none.
+func (l Limits) Of(name string) float64 {
+	if limit, isSet := l[name]; isSet {
+		return limit
 	}
-	return l
+	return -1
 }
 
-// UnmarshalJSON leaves the amounts unlimited that a node of an older release does not report.
-func (l *Limits) UnmarshalJSON(text []byte) error {
-	var amounts []float64
-	err := json.Unmarshal(text, &amounts)
-	*l = LimitsOf(amounts...)
-	return err
+// set changes a limit. A negative one is removed.
+func (l Limits) set(name string, limit float64) {
+	if l[name] = limit; limit < 0 {
+		delete(l, name)
+	}
 }
 
 // Worker is a running process, or a bundle of a resource group.
@@ -74,43 +45,38 @@ type Worker struct {
 	Use    Use       `json:"use"`
 }
 
-// Plus returns the sum.
-func (u Use) Plus(more Use) Use {
-	for i := range u {
-		u[i] += more[i]
+// Add adds more, some times or a negative number of times.
+func (u Use) Add(more Use, times int) {
+	for name, amount := range more {
+		u[name] = exact(u[name] + amount*float64(times))
 	}
-	return u
 }
 
-// exceeded returns the first amount that is over its limit, or -1.
-func (l Limits) exceeded(u Use) int {
-	for i := range l {
-		if l[i] >= 0 && u[i] > l[i] {
-			return i
+// exact rounds to the thousandths in which resources are counted, so that ten tenths of a card are one card.
+func exact(amount float64) float64 { return math.Round(amount*1000) / 1000 }
+
+// exceeded returns the first amount that a worker needs and that is over its limit, or "". Refusing or evicting the
+// worker does not help with the other amounts.
+func (l Limits) exceeded(total, need Use) (first string) {
+	for name, limit := range l {
+		if need[name] > 0 && total[name] > limit && (first == "" || CompareNames(name, first) < 0) {
+			first = name
 		}
 	}
-	return -1
+	return first
 }
 
-// applyingTo returns the limits on the amounts that a worker uses. Evicting it does not help with the others.
-func (l Limits) applyingTo(u Use) Limits {
-	for i := range l {
-		if u[i] == 0 {
-			l[i] = -1
+// tighten takes the lower of each limit.
+func (l Limits) tighten(other Limits) {
+	for name, limit := range other {
+		if own, isSet := l[name]; !isSet || limit < own {
+			l[name] = limit
 		}
 	}
-	return l
 }
 
-// stricter returns the lower of each limit.
-func (l Limits) stricter(other Limits) Limits {
-	for i := range l {
-		if l[i] < 0 || other[i] >= 0 && other[i] < l[i] {
-			l[i] = other[i]
-		}
-	}
-	return l
-}
+// Format formats an amount, which has a fraction if cards are shared.
+func Format(amount float64) string { return strconv.FormatFloat(amount, 'f', -1, 64) }
 
 // Refusal says why a worker may not start.
 type Refusal struct {
@@ -120,16 +86,20 @@ type Refusal struct {
 
 // Admit returns nil if a tenant with the given usage may start a worker. cooling is the tenant's remaining cool-down.
 func (l Limits) Admit(tenant yr.Tenant, used, need Use, cooling time.Duration) *Refusal {
-	if i := l.exceeded(need); i >= 0 {
+	if name := l.exceeded(need, need); name != "" {
 		subject := "worker"
 		if need[Instances] == 0 {
 			subject = "resource group"
 		}
-		const format = "tenant %s has the quota %s=%.0f, and this %s alone needs %.0f; ask for less, or for a higher quota"
-		return &Refusal{fmt.Sprintf(format, tenant, names[i], l[i], subject, need[i]), true}
+		const format = "tenant %s has the quota %s=%.0f, and this %s alone needs %s; ask for less, or for a higher quota"
+		return &Refusal{fmt.Sprintf(format, tenant, name, l[name], subject, Format(need[name])), true}
 	}
-	if i := l.exceeded(used.Plus(need)); i >= 0 {
-		return &Refusal{Reason: fmt.Sprintf("tenant %s has the quota %s=%.0f, uses %.0f and needs %.0f more; end other work, or ask for a higher quota", tenant, names[i], l[i], used[i], need[i])}
+	total := Use{}
+	total.Add(used, 1)
+	total.Add(need, 1)
+	if name := l.exceeded(total, need); name != "" {
+		const format = "tenant %s has the quota %s=%.0f, uses %s and needs %s more; end other work, or ask for a higher quota"
+		return &Refusal{Reason: fmt.Sprintf(format, tenant, name, l[name], Format(used[name]), Format(need[name]))}
 	}
 	if cooling > 0 {
 		return &Refusal{Reason: fmt.Sprintf("tenant %s was over its quota, and gets no new workers for another %v", tenant, (cooling + time.Second - 1).Truncate(time.Second))}
@@ -140,20 +110,17 @@ func (l Limits) Admit(tenant yr.Tenant, used, need Use, cooling time.Duration) *
 // Evict chooses the newest workers of one tenant until the rest is within the limits, and gives each its reason.
 // The choice does not depend on the order of workers, so all nodes agree.
 func (l Limits) Evict(workers []Worker) map[yr.ID]string {
-	var used Use
+	used := Use{}
 	for _, w := range workers {
-		used = used.Plus(w.Use)
+		used.Add(w.Use, 1)
 	}
 	victims := map[yr.ID]string{}
 	newest := func(a, b Worker) int { return cmp.Or(b.Born.Compare(a.Born), slices.Compare(b.ID[:], a.ID[:])) }
 	for _, w := range slices.SortedFunc(slices.Values(workers), newest) {
-		i := l.applyingTo(w.Use).exceeded(used)
-		if i < 0 {
-			continue
-		}
-		victims[w.ID] = fmt.Sprintf("evicted: tenant %s has the quota %s=%.0f and used %.0f", w.Tenant, names[i], l[i], used[i])
-		for i := range used {
-			used[i] -= w.Use[i]
+		if name := l.exceeded(used, w.Use); name != "" {
+			const format = "evicted: tenant %s has the quota %s=%.0f and used %s"
+			victims[w.ID] = fmt.Sprintf(format, w.Tenant, name, l[name], Format(used[name]))
+			used.Add(w.Use, -1)
 		}
 	}
 	return victims

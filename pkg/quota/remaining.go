@@ -2,13 +2,17 @@ package quota
 
 // What is left of quotas, so that no node is started for work that a quota would refuse.
 
-import "yr/pkg/yr"
+import (
+	"math"
+
+	"yr/pkg/yr"
+)
 
 // Times returns how many workers with this use are within the limits, up to most.
 func (l Limits) Times(u Use, most int) int {
-	for i := range l {
-		if l[i] >= 0 && u[i] > 0 {
-			most = int(min(float64(most), l[i]/u[i]))
+	for name, limit := range l {
+		if u[name] > 0 { // in thousandths, because 0.3/0.1 is below 3
+			most = int(min(float64(most), math.Round(limit*1000)/math.Round(u[name]*1000)))
 		}
 	}
 	return most
@@ -16,12 +20,11 @@ func (l Limits) Times(u Use, most int) int {
 
 // Minus returns what count workers with this use leave of the limits.
 func (l Limits) Minus(u Use, count int) Limits {
-	for i := range l {
-		if l[i] >= 0 {
-			l[i] = max(0, l[i]-u[i]*float64(count))
-		}
+	left := make(Limits, len(l))
+	for name, limit := range l {
+		left[name] = max(0, exact(limit-u[name]*float64(count)))
 	}
-	return l
+	return left
 }
 
 // Remaining returns what each tenant with limits may still start in the cluster.

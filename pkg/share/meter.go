@@ -23,8 +23,8 @@ const (
 // Meter counts what each tenant uses of one limit. The empty tenant is the default tenant. It is safe for concurrent use.
 type Meter struct {
 	shares   *Shares
-	amount   int   // as in package quota
-	unit     int64 // what 1 in a quota stands for
+	amount   string // as in package quota
+	unit     int64  // what 1 in a quota stands for
 	capacity func() int64
 
 	mu      sync.Mutex
@@ -33,10 +33,10 @@ type Meter struct {
 	refused map[yr.Tenant]time.Time // the last refusal of each tenant
 }
 
-func newMeter(s *Shares, amount int, capacity func() int64) *Meter {
+func newMeter(s *Shares, amount string, capacity func() int64) *Meter {
 	m := &Meter{shares: s, amount: amount, unit: 1, capacity: capacity}
 	m.used, m.refused = map[yr.Tenant]int64{}, map[yr.Tenant]time.Time{}
-	if isBytes(quota.NameOf(amount)) {
+	if isBytes(amount) {
 		m.unit = 1 << 20
 	}
 	return m
@@ -101,7 +101,7 @@ func (m *Meter) limit(tenant yr.Tenant) int64 {
 
 // limitBeside is limit with the function that says what the other tenants use.
 func (m *Meter) limitBeside(tenant yr.Tenant, others func(capacity int64) int64) int64 {
-	if set := m.shares.Quotas.Limits(tenant)[m.amount]; set >= 0 {
+	if set := m.shares.Quotas.Limits(tenant).Of(m.amount); set >= 0 {
 		return int64(min(set, maxQuota)) * m.unit
 	}
 	if !m.shares.HasDefault(tenant) {
@@ -171,12 +171,12 @@ func (m *Meter) Crowding(tenant yr.Tenant, more int64) (larger []yr.Tenant) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	byDefault := m.shares.HasDefault(tenant) && m.shares.Quotas.Limits(tenant)[m.amount] < 0
+	byDefault := m.shares.HasDefault(tenant) && m.shares.Quotas.Limits(tenant).Of(m.amount) < 0
 	if !byDefault || m.used[tenant]+more > Default(m.capacity(), 0) {
 		return nil
 	}
 	for other, used := range m.used {
-		if m.shares.Quotas.Limits(other)[m.amount] < 0 && used > m.used[tenant]+more {
+		if m.shares.Quotas.Limits(other).Of(m.amount) < 0 && used > m.used[tenant]+more {
 			larger = append(larger, other)
 		}
 	}
@@ -184,7 +184,7 @@ func (m *Meter) Crowding(tenant yr.Tenant, more int64) (larger []yr.Tenant) {
 }
 
 func (m *Meter) view(tenant yr.Tenant) yr.TenantShare {
-	v := yr.TenantShare{Tenant: tenant, Quota: quota.NameOf(m.amount), Used: m.used[tenant], Limit: m.limit(tenant)}
+	v := yr.TenantShare{Tenant: tenant, Quota: m.amount, Used: m.used[tenant], Limit: m.limit(tenant)}
 	v.ClusterWide = m.amount == quota.ActorMessages
 	_, wasRefused := m.refused[tenant]
 	v.Reached = wasRefused || v.Used >= v.Limit

@@ -14,14 +14,14 @@ import (
 
 // wording has, by the name of a quota, what it bounds and how a tenant frees some of that.
 var wording = map[string]struct{ subject, remedy string }{
-	quota.NameOf(quota.SharedMemory):  {"a node's shared memory", "release objects, delete keys or consume streams"},
-	quota.NameOf(quota.Spilled):       {"a node's disk tier", "release objects or delete keys"},
-	quota.NameOf(quota.Jobs):          {"a node's unfinished jobs", "wait or stop some"},
-	quota.NameOf(quota.AsyncCalls):    {"a node's unfinished asynchronous calls", "try again later"},
-	quota.NameOf(quota.ActorMessages): {"actors' stored messages", "discard dead letters or delete actors"},
-	quota.NameOf(quota.Sessions):      {"a node's sessions", "close some"},
-	quota.NameOf(quota.Requests):      {"a node's HTTP requests in progress", "send fewer at a time"},
-	quota.NameOf(quota.WriteBacks):    {"a node's values that wait to be written back", "try again later"},
+	quota.SharedMemory:  {"a node's shared memory", "release objects, delete keys or consume streams"},
+	quota.Spilled:       {"a node's disk tier", "release objects or delete keys"},
+	quota.Jobs:          {"a node's unfinished jobs", "wait or stop some"},
+	quota.AsyncCalls:    {"a node's unfinished asynchronous calls", "try again later"},
+	quota.ActorMessages: {"actors' stored messages", "discard dead letters or delete actors"},
+	quota.Sessions:      {"a node's sessions", "close some"},
+	quota.Requests:      {"a node's HTTP requests in progress", "send fewer at a time"},
+	quota.WriteBacks:    {"a node's values that wait to be written back", "try again later"},
 }
 
 // RefusalError says that a tenant may use no more. The caller gives it the code of the limit.

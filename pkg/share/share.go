@@ -48,7 +48,7 @@ func (s *Shares) HasDefault(tenant yr.Tenant) bool {
 
 // Meter adds a meter for an amount of package quota. capacity returns the limit of all tenants together, in bytes or
 // as a count. It must not call the meter.
-func (s *Shares) Meter(amount int, capacity func() int64) *Meter {
+func (s *Shares) Meter(amount string, capacity func() int64) *Meter {
 	if s == nil {
 		return nil
 	}

@@ -18,8 +18,7 @@ func fill(m *Meter, tenant yr.Tenant) (taken int) {
 }
 
 func TestWhatTenantsGetOneAfterAnother(t *testing.T) {
-	large := quota.LimitsOf()
-	large[quota.Jobs] = 800
+	large := quota.Limits{quota.Jobs: 800}
 	quotas := quota.New(quota.Options{Limits: map[yr.Tenant]quota.Limits{"large": large}})
 	for name, row := range map[string]struct {
 		byDefault bool
@@ -52,8 +51,8 @@ func TestATenantIsOverItsShareWhenOthersGrow(t *testing.T) {
 }
 
 func TestEveryAmountOfThisPackageHasItsWording(t *testing.T) {
-	for amount := quota.SharedMemory; amount < len(quota.Limits{}); amount++ {
-		require.Contains(t, wording, quota.NameOf(amount))
+	for _, amount := range quota.ShareNames {
+		require.Contains(t, wording, amount)
 	}
 }
 

@@ -213,7 +213,7 @@ func TestEqualWorkersGetTheFewestNodesWithinTheirQuota(t *testing.T) {
 		size, first, second, maxWorkers, maxCores := 1+r.IntN(8), r.IntN(30), r.IntN(30), r.IntN(80), r.IntN(300)
 		d := Decide(Input{
 			Pools: []Pool{poolOf("p", cores(8), 0, 100)}, Demand: []scheduler.Demand{workers(first, cores(size)), workers(second, cores(size))},
-			Quotas: map[yr.Tenant]quota.Limits{"t": {float64(maxWorkers), float64(1000 * maxCores), -1, -1}},
+			Quotas: map[yr.Tenant]quota.Limits{"t": {quota.Instances: float64(maxWorkers), quota.CPU: float64(1000 * maxCores)}},
 		})
 		allowed, each := min(first+second, maxWorkers, maxCores/size), 8/size
 		require.Len(t, d.Add, (allowed+each-1)/each, "seed %d", seed)

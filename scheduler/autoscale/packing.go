@@ -248,9 +248,9 @@ func (p *packing) place(d *scheduler.Demand) Outcome {
 		return InBundle
 	}
 	need, allowed := d.Need(), d.Count
-	use := quota.Use{quota.Instances: 1, quota.CPU: need[yr.CPU].Float(), quota.Memory: need[yr.Memory].Float()}
+	use := quota.UseOf(1, need)
 	if d.Kind == scheduler.KindGroup {
-		use[quota.Instances] = 0
+		delete(use, quota.Instances)
 	}
 	left, limited := p.quotas[d.Tenant()]
 	if limited {

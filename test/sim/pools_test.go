@@ -182,7 +182,7 @@ func TestABurstRequestsExactlyItsNodesAtOnce(t *testing.T) {
 func TestAQuotaBoundsAPool(t *testing.T) {
 	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
 		c := startCloud(t, 1, 1, time.Second)
-		c.quotas = map[yr.Tenant]quota.Limits{yr.DefaultTenant: quota.LimitsOf(2)}
+		c.quotas = map[yr.Tenant]quota.Limits{yr.DefaultTenant: {quota.Instances: 2}}
 		home := c.addNode(false)
 		c.awaitHealthy()
 		time.Sleep(time.Second) // the leader learns of the quota

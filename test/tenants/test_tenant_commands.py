@@ -28,6 +28,30 @@ def test_a_quota_changes_on_every_node_while_it_runs(shared_nodes):
         assert program(create("three")) == [1]
 
 
+@pytest.mark.parametrize(("quota", "resource"), [("max_gpus", "GPU/.+/count"), ("max_resource.ssd", "ssd")])
+def test_a_quota_bounds_cards_and_custom_resources(tmp_path, quota, resource):
+    def create(amount):
+        options = f"yr.InvokeOptions(custom_resources={{{resource!r}: {amount}}})"
+        return f"boxes.append(Box.options({options}).invoke()) or yr.get(boxes[-1].add.invoke(1))"
+
+    file = tmp_path / "quotas.json"
+    file.write_text(json.dumps({"quotas": {"lab": {quota: 1}}}))
+    machine = "--resource", "ssd=8", "-sfunction_agent.args.gpu_count=8"
+    with Node(tmp_path).start("--quota_config_file", file, *machine) as node:
+        with Team("lab", node).python("console.py") as program:
+            program("(boxes := [])")
+            assert f"{quota}=1, and this worker alone needs 2" in program(create(2))
+            assert program(create(0.75)) == [1]
+            assert f"{quota}=1, uses 0.75 and needs 0.5 more" in program(create(0.5))
+            assert re.search(rf"{quota} +all +0.75 +1\n", node.yr("tenants", "show", "lab"))
+            node.yr("tenants", "quota", "lab", f"{quota}=3")
+            assert program(create(2)) == [1]
+            node.crash()
+            assert f"{quota}=3, uses 2.75 and needs 1 more" in program(create(1))
+            node.yr("tenants", "quota", "lab", f"{quota}=0")
+            until(lambda: "resources" not in shown(node, "lab"))
+
+
 def test_changes_override_the_quota_file_and_survive_a_restart(tmp_path):
     file = tmp_path / "quotas.json"
     file.write_text(json.dumps({"quotas": {"lab": {"max_cpu": 1000, "max_instances": 2, "max_memory_mb": 500}}}))

@@ -15,8 +15,7 @@ import (
 )
 
 func TestSlowMessagesOfOneTenantLeaveRoomAndSendersForAnother(t *testing.T) {
-	l, limits := newCluster(t), quota.LimitsOf()
-	limits[quota.ActorMessages] = maxSenders
+	l, limits := newCluster(t), quota.Limits{quota.ActorMessages: maxSenders}
 	var ofShop atomic.Int64
 	a := l.node("a", func(o *Options) {
 		quotas := quota.New(quota.Options{Limits: map[yr.Tenant]quota.Limits{"lab": limits}})
