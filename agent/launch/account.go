@@ -139,6 +139,7 @@ func (l *Launcher) enterAccount(w *worker) error {
 		return err
 	}
 	w.account, w.spec.Env = a, expandVariables(a.env, w.spec.Env)
+	l.noteAccount(w)
 	l.linkLogs(w)
 	if a.view.Load() != nil {
 		l.registerServiceLog(w)

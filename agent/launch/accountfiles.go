@@ -85,10 +85,8 @@ func (l *Launcher) openAccount(a *account) (err error) {
 	if err := l.makeFolders(a); err != nil {
 		return err
 	}
-	if a.folders.lasting != "" { // workers from before the edition may have written there since the last time
-		if err := a.user.GiveTree(a.folders.lasting); err != nil {
-			return fmt.Errorf("give it %s: %w", a.folders.lasting, err)
-		}
+	if err := a.giveLasting(); err != nil { // workers from before the edition may have written there since the last time
+		return err
 	}
 	if o.Method() != protect.None {
 		a.moveHome()

@@ -377,7 +377,7 @@ func (l *Launcher) Adopt(id yr.ID, pid int) error {
 	if f, err := readRunFile(l.runPath(id)); err == nil {
 		l.dirs.adopt(id, f.OwnDir, f.SharedDir)
 		w.spec.Need = yr.Resources{yr.Memory: yr.Amount(f.Memory)}
-		w.limits, w.confinement = f.Limits, f.Confinement
+		w.limits, w.confinement, w.unseparated = f.Limits, f.Confinement, f.Unseparated
 	}
 	if w.confinement != nil && l.opt.Cgroups != nil {
 		l.opt.Containers.Images.Retain(w.confinement.Digest)

@@ -33,6 +33,7 @@ type runFile struct {
 
 	Limits      cgroup.Limits `json:"limits,omitzero"`
 	Confinement *Confinement  `json:"confinement,omitempty"`
+	Unseparated yr.Tenant     `json:"unseparated,omitempty"`
 }
 
 func (l *Launcher) runPath(id yr.ID) string { return filepath.Join(l.opt.RunDir, id.String()+".json") }
@@ -50,7 +51,7 @@ func (l *Launcher) writeRunFile(w *worker) error {
 	}
 	f := runFile{Worker: w.spec.Worker, PID: w.pid, StartTimeTicks: st.startTicks, Job: w.spec.Job, Note: w.spec.Note, Unpacked: w.unpacked, Uploads: w.uploads}
 	f.Memory, f.Source = w.spec.Need[yr.Memory].Float(), w.source
-	f.Limits, f.Confinement = w.limits, w.confinement
+	f.Limits, f.Confinement, f.Unseparated = w.limits, w.confinement, w.unseparated
 	f.OwnDir, f.SharedDir = l.dirs.given(w.spec.Worker)
 	return l.putRunFile(f)
 }

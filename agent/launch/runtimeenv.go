@@ -134,6 +134,7 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 		l.tellWaiting(w, "cpu_limit and mem_limit have no effect on this node, which cannot manage cgroups; see `yr doctor`")
 	}
 	s.Env = language.Overlay(want.EnvVars, s.Env)
+	l.giveLastingBefore(w)
 	if err := l.followProgram(ctx, w, &want); err != nil {
 		return nil, err
 	}

@@ -62,6 +62,7 @@ type worker struct {
 	stopCopying  []func()     // for each pipe of its container's output
 
 	addedMemory atomic.Int64 // the yr.Milli that it reserves beyond spec.Need; see SetMemory
+	unseparated yr.Tenant    // its tenant, if it has the node's account; see unseparated.go
 }
 
 // open gets hold of the process: the descriptor stays true when the pid is used again.
@@ -173,6 +174,7 @@ func (l *Launcher) watch(w *worker) {
 	if why != "" {
 		exit.Text, exit.Detail = why, yr.NoDetail
 	}
+	l.giveLastingAfter(w)
 	l.removeRunFile(w.spec.Worker)
 	l.opt.OnExit(exit)
 	l.dirs.release(w.spec.Worker)

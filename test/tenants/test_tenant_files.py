@@ -18,6 +18,7 @@ import tempfile
 import venv
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from node import Node, pause, until
@@ -276,6 +277,41 @@ def test_without_an_edition_a_worker_has_the_nodes_user(tmp_path: Path) -> None:
         node.start(values={"tenants.protection": "auto"})
         assert readable(node, "shop", token) == []
         assert visit(node, "shop")[lasting] == 2
+
+
+UPLOADS = """
+import os
+def store(event, context):
+    folder = os.environ["YR_APP_DATA"] + "/" + event["folder"]
+    os.makedirs(folder, exist_ok=True)
+    open(f"{folder}/{os.getpid()}", "w").close()
+    return [os.getuid(), os.getpid(), folder]
+"""
+
+
+@pytest.mark.edition("")
+def test_what_a_worker_from_before_the_edition_writes_becomes_the_tenants(tmp_path: Path) -> None:
+    def store(service: str, folder: str) -> list[Any]:
+        event = json.dumps({"folder": folder})
+        return list(json.loads(node.yr("invoke", f"site/{service}", event, "--tenant", "lab")))
+
+    require("users")
+    (site := tmp_path / "site").mkdir()
+    (site / "uploads.py").write_text(UPLOADS)
+    services = "".join(f'services.{name}.entry = "uploads:store"\n' for name in ("old", "new", "newer"))
+    (site / "pyproject.toml").write_text(f'[tool.yr]\nname = "site"\n{services}')
+    with Node(tmp_path / "node", TMPDIR=str(tmp_path)).start() as node:
+        node.yr("deploy", site, "--tenant", "lab")
+        node.stop()  # ends the workers that the release has left
+        node.start()
+        assert store("old", "first")[0] == 0
+        node.yr("edition", "set", "0.6")
+        user = store("new", "first")[0]
+        assert user != 0 and store("old", "second")[0] == 0
+        assert store("newer", "second")[0] == user
+        _, pid, folder = store("old", "third")
+        os.kill(pid, signal.SIGKILL)
+        until(lambda: os.stat(folder).st_uid == user)
 
 
 @pytest.mark.parametrize("wrapper", ["setpriv --bounding-set=-setuid", "unshare --map-root-user"])
