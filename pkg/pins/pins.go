@@ -2,9 +2,10 @@
 //
 // A pin is a constraint for pip with a comment, so a node of 0.4.0 obeys at least its version:
 //
-//	NAME==VERSION # pinned [sha256=HEX on=PLATFORM [for=any]] [commit=ID repository=PATH] [from=url|node]
+//	NAME==VERSION # pinned [sha256=HEX on=PLATFORM] [for=any|file=NAME] [tools=LIST] [commit=ID repository=PATH] [from=url|node]
 //
 // for=any marks a wheel without compiled code, and from=node a package of the node's or the image's own Python.
+// tools has the constraints, with commas between them, under which a source archive is built again.
 // agent/launch/pyenv/release.py writes and checks these lines.
 package pins
 

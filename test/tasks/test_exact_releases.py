@@ -3,15 +3,18 @@
 import hashlib
 import json
 import os
+import platform
+import re
 import shutil
 import subprocess
 import sys
 import sysconfig
+import tarfile
 import zipfile
 from pathlib import Path
 
 import pytest
-from node import Node
+from node import ROOT, Node
 from test_applications import write
 
 PROJECT = '[tool.yr]\nname = "shop"\nmodules = ["shop"]\nservices.web.entry = "shop:handle"\n'
@@ -44,8 +47,8 @@ class Site:
         self.node, self.top, self.folder = node, top, top / "shop"
         write(self.folder, {"pyproject.toml": PROJECT, "shop.py": CODE})
 
-    def publish(self, name, version, needs="", body=""):
-        info, file = f"{name}-{version}.dist-info", self.top / f"{name}-{version}-py3-none-any.whl"
+    def publish(self, name, version, needs="", body="", tag="py3-none-any"):
+        info, file = f"{name}-{version}.dist-info", self.top / f"{name}-{version}-{tag}.whl"
         with zipfile.ZipFile(file, "w") as wheel:
             wheel.writestr(f"{name}.py", f"VERSION = {version!r}\n{body}")
             metadata = f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n"
@@ -108,6 +111,60 @@ def test_packages_are_installed_once_and_come_back_in_the_same_versions(site):
     refusal = site.yr("apps", "rollback", status=1)
     assert "DO NOT MATCH THE HASHES" in refusal and "`yr deploy --upgrade`" in refusal
     assert site.ask(version) == "1.0"
+
+
+BUILD_TOOL = """
+import zipfile
+def build_wheel(folder, *_, **__):
+    with zipfile.ZipFile(folder + "/rates-1-py3-none-any.whl", "w") as wheel:
+        wheel.writestr("rates.py", f"TOOL = {VERSION!r}")
+        wheel.writestr("rates-1.dist-info/METADATA", "Metadata-Version: 2.1\\nName: rates\\nVersion: 1")
+        wheel.writestr("rates-1.dist-info/WHEEL", "Wheel-Version: 1.0\\nRoot-Is-Purelib: true")
+        wheel.writestr("rates-1.dist-info/RECORD", "")
+    return "rates-1-py3-none-any.whl"
+"""
+
+
+@pytest.mark.long
+def test_a_source_archive_is_built_again_with_the_same_tools(site):
+    write(site.top / "source", {"pyproject.toml": '[build-system]\nrequires = ["tool"]\nbuild-backend = "tool"'})
+    with tarfile.open(site.top / "rates-1.tar.gz", "w:gz") as archive:
+        archive.add(site.top / "source", "rates-1")
+    site.publish("tool", "1.0", body=BUILD_TOOL)
+    write(site.folder, {"requirements.txt": "rates"})
+    site.yr("deploy", ".")
+    site.publish("tool", "2.0", body=BUILD_TOOL)
+    site.yr("deploy", ".", "--upgrade")
+    assert site.ask("use('rates').TOOL") == "2.0"
+    site.lose_environments()
+    site.yr("apps", "rollback")
+    assert site.ask("use('rates').TOOL") == "1.0"
+    (site.top / "tool-2.0-py3-none-any.whl").unlink()
+    site.lose_environments()
+    assert "tool==2.0" in site.yr("apps", "rollback", status=1)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("checked_on", ["{python}-{machine}-glibc2.1", "cpython-30-{machine}-glibc2.1"])
+def test_the_hash_of_a_compiled_wheel_is_checked_on_another_platform(tmp_path, checked_on):
+    def install(*pins):
+        subprocess.run([sys.executable, "-m", "venv", "--clear", "--without-pip", home], check=True)
+        (next(home.glob("lib/*/site-*")) / "pip.pth").write_text(sysconfig.get_path("purelib"))
+        command = ["-m", "pip", "install", "--no-index", "--find-links", str(tmp_path)]
+        plan = {"command": command, "installs": [["rates"]], "lines": ["rates"], "options": [], "server": False}
+        (home / "plan.json").write_text(json.dumps({**plan, "pins": pins}))
+        script = ROOT / "agent/launch/pyenv/release.py"
+        return subprocess.run([home / "bin/python", "-I", script], capture_output=True, text=True)
+
+    site, home, tag = Site(None, tmp_path), tmp_path / "environment", f"py3-none-linux_{platform.machine()}"
+    site.publish("rates", "1", tag=tag)
+    assert install().returncode == 0
+    [pin] = json.loads((home / "installed.json").read_text())["pins"]
+    other = checked_on.format(python=sys.implementation.cache_tag, machine=platform.machine())
+    pin = re.sub(r" on=\S+", f" on={other}", pin)
+    assert install(pin).returncode == 0
+    site.publish("rates", "1", tag=tag, body="# another file with the same name")
+    assert "`yr deploy --upgrade`" in install(pin).stderr
 
 
 @pytest.mark.long

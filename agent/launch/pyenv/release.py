@@ -5,6 +5,7 @@ The new environment's Python runs this file. release.go writes its input, and pk
 
 from __future__ import annotations
 
+import contextlib
 import importlib
 import importlib.metadata
 import importlib.util
@@ -14,17 +15,23 @@ import platform
 import re
 import subprocess
 import sys
+import tempfile
+import threading
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
 HOME = Path(sys.prefix)
+PYTHON_AND_MACHINE = f"{sys.implementation.cache_tag}-{platform.machine()}-"
 # Two machines with the same value can install the same files.
-PLATFORM = "-".join([sys.implementation.cache_tag, platform.machine(), "".join(platform.libc_ver())])
+PLATFORM = PYTHON_AND_MACHINE + "".join(platform.libc_ver())
 # As in sdk/python/yr/_service/web.py. A group is needed if its first package is missing.
 SERVER = [["uvicorn", "httptools", "uvloop"], ["a2wsgi"], ["websockets"]]
 ADVICE = "make these packages available to this node, or choose new ones with `yr deploy --upgrade`"
 packaging = importlib.import_module("pip._vendor.packaging.requirements")
+tags = importlib.import_module("pip._vendor.packaging.tags")
+versions = importlib.import_module("pip._vendor.packaging.version")
 
 Pin = dict[str, str]  # "version", and the fields of the line's comment
 
@@ -97,7 +104,66 @@ def origin_of(item: dict[str, Any]) -> Pin:
         origin["from"] = "url"
     if path.endswith("-none-any.whl"):
         origin["for"] = "any"
+    elif not item["is_direct"]:
+        origin["file"] = quote(unquote(path.rpartition("/")[2]), safe="+!")
     return origin
+
+
+def is_source(pin: Pin) -> bool:
+    """Return whether a package is built from a source archive of an index."""
+    return "file" in pin and not pin["file"].endswith(".whl")
+
+
+def fits(pin: Pin) -> bool:
+    """Return whether this machine can install the very file of a pin, although its C library may be another."""
+    if "from" in pin or not pin.get("on", "").startswith(PYTHON_AND_MACHINE):
+        return False
+    if pin["on"] == PLATFORM or "for" in pin or is_source(pin):
+        return True
+    tag = "-".join(pin.get("file", "").removesuffix(".whl").split("-")[-3:])
+    return "file" in pin and not tags.parse_tag(tag).isdisjoint(tags.sys_tags())
+
+
+def tools_of(reports: list[Any]) -> str:
+    """Return the constraints that choose the tools in these reports again. Two packages may need two versions of one."""
+    used: dict[str, set[str]] = {}
+    for item in (item for report in reports for item in report["install"]):
+        used.setdefault(normalize(item["metadata"]["name"]), set()).add(item["metadata"]["version"])
+    lines = [f"{name}{'==' if len(seen) == 1 else '<='}{max(seen, key=versions.parse)}" for name, seen in used.items()]
+    return ",".join(sorted(filter(parse_requirement, lines)))
+
+
+@contextlib.contextmanager
+def receive_reports() -> Iterator[tuple[Path, list[Any]]]:
+    """Yield a path for PIP_REPORT, and a list that has the reports afterwards.
+
+    The pip that installs a build's tools inherits the variable. A named pipe keeps those reports, which come first.
+    """
+    reports: list[Any] = []
+    received: list[bytes] = []
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "report")
+        with contextlib.suppress(OSError):  # a plain file keeps the last report
+            os.mkfifo(path)
+        if path.exists():
+            writer = os.open(path, os.O_RDWR)  # the pipe ends only when this is closed
+            with path.open("rb") as pipe:
+                reader = threading.Thread(target=lambda: received.append(pipe.read()))
+                reader.start()
+                try:
+                    yield path, reports
+                finally:
+                    os.close(writer)
+                    reader.join()
+        else:
+            yield path, reports
+            received += [path.read_bytes()] if path.exists() else []
+    text = b"".join(received).decode().strip()
+    with contextlib.suppress(ValueError):  # a pip that has failed may leave half a report
+        while text:
+            report, end = json.JSONDecoder().raw_decode(text)
+            reports.append(report)
+            text = text[end:].lstrip()
 
 
 class Installer:
@@ -108,21 +174,30 @@ class Installer:
         self.pins = dict(map(parse_pin, plan["pins"] or ()))
         self.origins: dict[str, Pin] = {}
 
-    def pip(self, *args: str, quiet: bool = False) -> bool:
-        """Return whether `pip install` has succeeded."""
-        report = HOME / "report.json"  # a pip before 22.2 ignores the variable, so only versions are recorded
-        command = [sys.executable, *self.plan["command"], *args]
-        done = subprocess.run(command, env={**os.environ, "PIP_REPORT": str(report)}, capture_output=quiet, check=False)
-        if done.returncode == 0 and report.exists():
-            items = json.loads(report.read_bytes())["install"]
-            self.origins.update({normalize(item["metadata"]["name"]): origin_of(item) for item in items})
-        report.unlink(missing_ok=True)
+    def pip(self, *args: str, quiet: bool = False, tools: str = "") -> bool:
+        """Return whether `pip install` has succeeded. `tools` are the constraints for its builds."""
+        env = dict(os.environ)
+        if tools:  # only variables reach a build, and their name depends on the version of pip
+            (HOME / "tools.txt").write_text(tools.replace(",", "\n"))
+            for name in "PIP_CONSTRAINT", "PIP_BUILD_CONSTRAINT":
+                env[name] = f"{env.get(name, '')} {(HOME / 'tools.txt').as_uri()}".strip()
+        with receive_reports() as (path, reports):
+            env["PIP_REPORT"] = str(path)  # a pip before 22.2 ignores the variable, so only versions are recorded
+            command = [sys.executable, *self.plan["command"], *args]
+            done = subprocess.run(command, env=env, capture_output=quiet, check=False)
+        if done.returncode == 0 and reports:
+            used = tools_of(reports[:-1])
+            for item in reports[-1]["install"]:
+                origin = origin_of(item)
+                if is_source(origin) and used:
+                    origin["tools"] = used
+                self.origins[normalize(item["metadata"]["name"])] = origin
         importlib.invalidate_caches()
         return done.returncode == 0
 
-    def require(self, *args: str) -> None:
+    def require(self, *args: str, tools: str = "") -> None:
         """Exit unless `pip install` succeeds."""
-        if not self.pip(*args):
+        if not self.pip(*args, tools=tools):
             sys.exit(f"the release needs the packages that it was checked with; {ADVICE}" if self.pins else 1)
 
     def write(self, name: str, lines: list[str]) -> str:
@@ -131,18 +206,32 @@ class Installer:
         return str(HOME / name)
 
     def install_pinned_files(self) -> None:
-        """Let pip choose files by their hashes, so that no code of another file runs."""
-        files = {name: pin for name, pin in self.pins.items() if pin.get("on") == PLATFORM and "from" not in pin}
-        lines = [f"{name}=={pin['version']} --hash=sha256:{pin['sha256']}" for name, pin in files.items()]
+        """Let pip choose files by their hashes, so that no code of another file runs, and build with the same tools."""
+        by_tools: dict[str, list[str]] = {}
+        for name, pin in self.pins.items():
+            if fits(pin):
+                line = f"{name}=={pin['version']} --hash=sha256:{pin['sha256']}"
+                by_tools.setdefault(pin.get("tools", ""), []).append(line)
+            elif "tools" in pin and pin.get("on", PYTHON_AND_MACHINE).startswith(PYTHON_AND_MACHINE):
+                by_tools.setdefault(pin["tools"], []).append(f"{name}=={pin['version']}")  # its index has no hashes
+        for tools, lines in sorted(by_tools.items()):
+            uncached = ["--no-cache-dir"] if tools else []  # other tools may have built a cached wheel
+            self.require("--no-deps", *uncached, "--requirement", self.write("pinned.txt", lines), tools=tools)
+
+    def build_cached_again(self, locked: set[str]) -> None:
+        """Build the new packages that pip may have taken from its cache of wheels, to learn their tools."""
+        installed = distributions()
+        names = [name for name, origin in self.origins.items() if is_source(origin) and "tools" not in origin]
+        lines = [f"{name}=={installed[name].version}" for name in names if name not in {*self.pins, *locked}]
         if lines:
-            self.require("--no-deps", "--requirement", self.write("pinned.txt", lines))
+            self.require("--no-deps", "--no-cache-dir", "--force-reinstall", "-r", self.write("cached.txt", lines))
 
     def add_server(self) -> None:
         """Install the web server without changing other packages. The entry may be a handler, so this may fail."""
         installed = distributions()
-        versions = {name: installed[name].version for name in self.needed(installed)}
-        versions.update({name: pin["version"] for name, pin in self.pins.items()})
-        keep = ["--constraint", self.write("kept.txt", [f"{name}=={version}" for name, version in versions.items()])]
+        kept = {name: installed[name].version for name in self.needed(installed)}
+        kept.update({name: pin["version"] for name, pin in self.pins.items()})
+        keep = ["--constraint", self.write("kept.txt", [f"{name}=={version}" for name, version in kept.items()])]
         if pinned := [name for group in SERVER for name in group if name in self.pins]:
             self.require(*keep, *pinned)
             return
@@ -167,7 +256,8 @@ class Installer:
     def check(self, name: str, found: Pin) -> None:
         """Exit if a distribution differs from its pin. Another platform needs other compiled files."""
         pin = self.pins.get(name, {})
-        same_file = pin.get("on") == PLATFORM or ("for" in pin and "for" in found)
+        same_name = "file" in pin and pin["file"] == found.get("file")
+        same_file = same_name or pin.get("on") == PLATFORM or ("for" in pin and "for" in found)
         for key in "version", "commit", *(["sha256"] if same_file else []):
             if key in pin and found.get(key, pin[key]) != pin[key]:
                 sys.exit(f"{name} has the {key} {found[key]}, and the release was checked with {pin[key]}; {ADVICE}")
@@ -183,6 +273,7 @@ class Installer:
         server = [group[0] for group in SERVER] if self.plan["server"] else []
         if server:
             self.add_server()
+        self.build_cached_again(locked)
         installed, lines, inherited = distributions(), [], []
         for name in sorted(self.needed(installed, *server) | (locked & set(installed))):
             found = {"version": installed[name].version, **self.origins.get(name, {})}
