@@ -201,6 +201,9 @@ func (a *Agent) QueueSize() int { return a.router.QueueSize() }
 // KeysHeld counts the keys whose home is this node, and the large values in its memory.
 func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }
 
+// KeysUnsaved is the router's.
+func (a *Agent) KeysUnsaved() (keys, values int) { return a.router.KeysUnsaved() }
+
 // SessionCounters is the router's.
 func (a *Agent) SessionCounters() []route.SessionCounters { return a.router.SessionCounters() }
 

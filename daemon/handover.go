@@ -85,7 +85,7 @@ func (d *Daemon) handOverKeys(ctx context.Context) {
 	if err == nil && persists { // the last master saves only if it knows that it is alone, and soon no leader can tell it
 		d.agent.AwaitSuccessor(ctx)
 	}
-	if keys, values = d.agent.KeysHeld(); err == nil || keys+values == 0 {
+	if keys, values = d.agent.KeysUnsaved(); err == nil || keys+values == 0 {
 		logf("the handover of keys ended after %v", time.Since(began).Round(time.Millisecond))
 		return
 	}

@@ -136,3 +136,9 @@ func (d *System[W]) Left() (values int, streams []yr.Remainder) {
 func (d *System[W]) Held() (keys, values int) {
 	return d.keyState.AtHome(d.keyState.table.Len), d.objects().Kept()
 }
+
+// Unsaved is Held without what the second level is known to have.
+func (d *System[W]) Unsaved() (keys, values int) {
+	keys, savedValues := d.keyState.CountUnsaved()
+	return keys, max(0, d.objects().Kept()-savedValues)
+}

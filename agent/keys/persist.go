@@ -52,6 +52,23 @@ func (n *Node) EachVolatile(f func(key []byte, r *Record)) {
 	}
 }
 
+// CountUnsaved counts the keys at home here that the second level lacks, and the large values of this node that it has.
+func (n *Node) CountUnsaved() (keys, savedValues int) {
+	for i := range n.slots {
+		if !n.slots[i].open {
+			continue
+		}
+		n.records.each(yr.Slot(i), func(_ []byte, r *Record) {
+			if r.Flags&saved == 0 {
+				keys++
+			} else if !r.Object.IsZero() && r.Object.Tag() == n.self.tag {
+				savedValues++
+			}
+		})
+	}
+	return keys, savedValues
+}
+
 // StopIfAlone returns the present Stop, or zero if another node may have a copy of a slot, and could take it over.
 // The map may still have other nodes, because the last of several masters has no leader to remove them.
 func (n *Node) StopIfAlone() Stop {

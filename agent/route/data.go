@@ -21,6 +21,12 @@ func (r *Router) KeysHeld() (keys, values int) {
 	return keys, values
 }
 
+// KeysUnsaved is KeysHeld without what the second level is known to have.
+func (r *Router) KeysUnsaved() (keys, values int) {
+	r.data.Whole(func() { keys, values = r.data.Unsaved() })
+	return keys, values
+}
+
 // KeyLosses returns the losses of keys and values that this daemon has learned of.
 func (r *Router) KeyLosses() yr.KeyLosses { return r.data.KeyLosses() }
 
