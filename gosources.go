@@ -7,6 +7,6 @@ import "embed"
 //
 //go:embed go.mod go.sum LICENSE sdk/go
 //go:embed pkg/checksum/*.go pkg/code/*.go pkg/discovery/*.go pkg/edition/*.go pkg/httpclient/*.go pkg/portable/*.go
-//go:embed pkg/retry/*.go pkg/socket/*.go pkg/telemetry/tracectx/*.go pkg/wire/*.go pkg/wire/wirepb/*.go pkg/yr/*.go
-//go:embed examples/go/squares/*.go
+//go:embed pkg/retry/*.go pkg/socket/*.go pkg/suspend/*.go pkg/telemetry/tracectx/*.go pkg/wire/*.go
+//go:embed pkg/wire/wirepb/*.go pkg/yr/*.go examples/go/squares/*.go
 var goSources embed.FS

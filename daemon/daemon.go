@@ -44,6 +44,7 @@ import (
 	"yr/pkg/session"
 	"yr/pkg/share"
 	"yr/pkg/space"
+	"yr/pkg/suspend"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	sdksession "yr/sdk/go/session"
@@ -158,6 +159,9 @@ func New(o Options) *Daemon {
 	if o.Host.Uptime == nil {
 		o.Host.Uptime = machineUptime
 	}
+	if o.Host.Suspended == nil {
+		o.Host.Suspended = suspend.Total
+	}
 	if o.Host.Records == nil {
 		o.Host.Records = func(s durable.Store) durable.Store { return s }
 	}
@@ -165,7 +169,7 @@ func New(o Options) *Daemon {
 		o.Notify = func(string) {}
 	}
 	d := &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), gatewayOpen: make(chan struct{}), failed: make(chan struct{})}
-	d.clock = &clustertime.Clock{Wall: o.Host.WallClock, Uptime: o.Host.Uptime}
+	d.clock = &clustertime.Clock{Wall: o.Host.WallClock, Uptime: o.Host.Uptime, Suspended: o.Host.Suspended}
 	d.membership = membershipFile{plan: o.Plan}
 	d.edition.d = d
 	d.removals = newTenantRemovals(d)

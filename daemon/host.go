@@ -17,6 +17,7 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/durable"
 	"yr/pkg/durable/engine"
+	"yr/pkg/suspend"
 )
 
 // Host holds a daemon's dependencies outside its process. Main passes the parent process and leaves the other fields zero, which selects
@@ -33,6 +34,7 @@ type Host struct {
 	Launcher  func(launch.Options) Launcher                                        // makes the launcher of workers
 	WallClock func() time.Time                                                     // dates stored things, and begins the cluster time
 	Uptime    func() clustertime.Uptime                                            // measures how long a cluster was stopped
+	Suspended suspend.Counter                                                      // measures how long the machine was suspended
 	Provider  func(*config.Pool) provider.Provider                                 // makes the provider of a pool's machines
 }
 
@@ -59,11 +61,11 @@ type Launcher interface {
 	Unpacked() (dirs []string)
 }
 
-// machineUptime reads the monotonic clock that all processes of this machine share.
+// machineUptime reads the monotonic clocks that all processes of this machine share.
 func machineUptime() clustertime.Uptime {
-	var now unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {
+	var awake, sinceBoot unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &awake) != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &sinceBoot) != nil {
 		return clustertime.Uptime{}
 	}
-	return clustertime.Uptime{Boot: bootID(), Elapsed: time.Duration(now.Nano())}
+	return clustertime.Uptime{Boot: bootID(), Elapsed: time.Duration(awake.Nano()), SinceBoot: time.Duration(sinceBoot.Nano())}
 }

@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/agent/values"
+	"yr/pkg/suspend"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -55,6 +56,7 @@ func (d *System[W]) openKeys() (err error) {
 	if d.opt.Leader != nil {
 		cluster := keyCluster[W]{d.opt.Leader, d}
 		o.Cluster, o.Groups, o.ClusterTime = cluster, cluster, cluster.ClusterTime
+		o.Suspended = suspend.Total
 	}
 	if d.opt.Second != nil {
 		k.second = newSecondLevel(d, d.opt.Second)

@@ -51,7 +51,8 @@ func (hc *hot) leased(at yr.Slot, key []byte) (f Found, ok bool) {
 		return f, false
 	}
 	moved := l.from != hc.slots[at].home || l.since != hc.seats.since(at)
-	if l.until <= hc.now || moved || hc.slots[at].parked > 0 {
+	expired := l.until <= hc.now || l.until-leaseTime <= hc.suspension.resumedMillis
+	if expired || moved || hc.slots[at].parked > 0 {
 		delete(hc.bindings, string(key))
 		return f, false
 	}

@@ -17,6 +17,7 @@ import (
 
 	"yr/pkg/quota"
 	"yr/pkg/share"
+	"yr/pkg/suspend"
 	"yr/pkg/yr"
 )
 
@@ -145,6 +146,8 @@ type Options struct {
 
 	// ClusterTime converts a result of Host.Now to the time by which keys expire. nil: this node's monotonic clock.
 	ClusterTime func(now time.Time) time.Time
+	// Suspended tells how long the machine has been suspended, which Host.Now does not count. nil: never.
+	Suspended suspend.Counter
 }
 
 // Node is what one node knows and decides about keys: those that are at home here,
@@ -178,6 +181,7 @@ type env struct {
 	secondLevel SecondLevel
 	cluster     Cluster
 	clusterTime func(now time.Time) time.Time
+	suspension  suspension
 
 	started time.Time // when this Node was made
 	clock   time.Time // of the current call
@@ -198,7 +202,7 @@ func New(opt Options) *Node {
 		opt.Table = NewMemory()
 	}
 	n := &Node{env: env{host: opt.Host, secondLevel: opt.SecondLevel, cluster: opt.Cluster, slots: make([]slot, yr.Slots)}}
-	n.clusterTime = opt.ClusterTime
+	n.clusterTime, n.suspension.counter = opt.ClusterTime, opt.Suspended
 	n.self = &peer{node: opt.Node, tag: opt.Tag}
 	n.records = records{env: &n.env, table: opt.Table}
 	n.replicas = replicator{env: &n.env, records: &n.records, once: once{}, origins: map[yr.ID]yr.ID{}}
@@ -249,6 +253,7 @@ func (e *env) turn() {
 	e.clock = e.host.Now()
 	e.now = e.millis(e.clock)
 	e.wall = e.now
+	e.suspension.notice(e.clock, e.now)
 	if e.clusterTime != nil {
 		e.wall = e.clusterTime(e.clock).UnixMilli()
 	}

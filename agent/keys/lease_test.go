@@ -44,6 +44,28 @@ func TestALeaseIsNotValidAgainWhenItsSlotReturns(t *testing.T) {
 	want(t, "value at its writer", w.read(holder, "k"), "new")
 }
 
+func TestASuspensionEndsAReadLease(t *testing.T) {
+	w, holder, _ := leasedTo(t, false, yr.PRAM)
+	w.homeOf("k").link(holder).cut = w.now.Add(100 * time.Millisecond)
+	w.write(w.homeOf("k"), "k", "new", yr.PRAM)
+	want(t, "value under the lease", w.read(holder, "k"), "old")
+	holder.suspended = time.Hour
+	want(t, "value after the suspension", w.read(holder, "k"), "new")
+}
+
+func TestASuspensionEndsTheLeaseOfAReplica(t *testing.T) {
+	w := withDefaultTimeouts(t, 1, 3)
+	home, replica := w.holdersOf("k")[0], w.holdersOf("k")[1]
+	w.write(home, "k", "value", yr.PRAM)
+	w.partition(w.nodes, time.Hour)
+	w.run(30 * time.Second)
+	want(t, "value without a leader", w.read(home, "k"), "value")
+	replica.link(home).cut = w.now.Add(time.Minute)
+	want(t, "value under the lease", w.read(home, "k"), "value")
+	home.suspended = time.Hour
+	want(t, "value after the suspension", w.read(home, "k"), "")
+}
+
 func TestANewHomeShowsNoCausalWriteWhileALeaseHidesIt(t *testing.T) {
 	w, holder, next := leasedTo(t, false, yr.Causal)
 	w.isolate(holder)

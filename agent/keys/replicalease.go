@@ -58,6 +58,9 @@ func (n *Node) useReplicaLeases(s *slot) bool {
 		}
 		p := r.replica
 		left := p.leaseEnd.Sub(n.clock)
+		if requested := p.leaseEnd.Add(-replicaLease); !requested.After(n.suspension.resumed) {
+			left = 0
+		}
 		hasAll = hasAll && left > 0
 		if left <= replicaLease/2 && n.clock.Sub(p.leaseAsked) >= leaseRenewal {
 			p.leaseAsked = n.clock

@@ -53,27 +53,28 @@ func (e *events) Pop() any {
 // member is a machine: its daemon has several lives, and its clock is a little off.
 type member struct {
 	*keys.Node
-	w        *world
-	id       yr.Node
-	tag      yr.Tag
-	table    *keys.Memory
-	full     bool // see limitedTable
-	skew     time.Duration
-	wallStep time.Duration // of the wall clock alone
-	clock    *clustertime.Clock
-	up       bool
-	leaving  bool   // its slots go to others, and then it ends
-	life     uint64 // counts daemons and rejoinings
-	paused   time.Time
-	mute     time.Time // until then it and the leader do not hear each other
-	links    map[*member]*link
-	follower slots.Follower
-	joined   uint64 // incarnation by the leader, 0: not a member
-	blank    bool   // its memory has been empty since the last registration
-	fetching bool   // a slot map is on its way, or is being confirmed
-	telling  bool   // its reports about slots are about to be sent
-	tick     int    // of the last one planned
-	dropped  map[yr.ID]bool
+	w         *world
+	id        yr.Node
+	tag       yr.Tag
+	table     *keys.Memory
+	full      bool // see limitedTable
+	skew      time.Duration
+	suspended time.Duration // in total; no clock of the member shows it
+	wallStep  time.Duration // of the wall clock alone
+	clock     *clustertime.Clock
+	up        bool
+	leaving   bool   // its slots go to others, and then it ends
+	life      uint64 // counts daemons and rejoinings
+	paused    time.Time
+	mute      time.Time // until then it and the leader do not hear each other
+	links     map[*member]*link
+	follower  slots.Follower
+	joined    uint64 // incarnation by the leader, 0: not a member
+	blank     bool   // its memory has been empty since the last registration
+	fetching  bool   // a slot map is on its way, or is being confirmed
+	telling   bool   // its reports about slots are about to be sent
+	tick      int    // of the last one planned
+	dropped   map[yr.ID]bool
 }
 
 // link is what one member sends to another.
@@ -160,6 +161,7 @@ func (m *member) start() {
 	storage := &reach{m: m}
 	m.clock = new(clustertime.Clock)
 	o.Groups, o.ClusterTime = m, m.clock.At
+	o.Suspended = func(time.Time) time.Duration { return m.suspended }
 	if m.w.shelf != nil {
 		o.SecondLevel = storage
 	}

@@ -106,7 +106,7 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 	c.mu.Lock()
 	c.tag, c.incarnation, c.joined = tag, answer.GetIncarnation(), true
 	c.slots.Registered(c.options.Machine.ID, c.incarnation)
-	c.slots.Acknowledged(asked, answer.GetFirst().GetSlots(), answer.GetFirst().GetOutages())
+	c.slots.Acknowledged(c.withSuspensions(asked), answer.GetFirst().GetSlots(), answer.GetFirst().GetOutages())
 	c.mu.Unlock()
 	c.absorb(answer.GetFirst())
 	return asked, nil
@@ -140,7 +140,7 @@ func (c *Client) report(ctx context.Context) (asked time.Time, err error) {
 		return asked, errFenced
 	}
 	c.Clock().Follow(answer.GetTimeUs(), asked, time.Now())
-	c.slots.Acknowledged(asked, answer.GetSlots(), answer.GetOutages())
+	c.slots.Acknowledged(c.withSuspensions(asked), answer.GetSlots(), answer.GetOutages())
 	c.mu.Unlock()
 	c.absorb(answer)
 	return asked, nil

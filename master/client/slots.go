@@ -34,9 +34,16 @@ func (c *Client) Slots() *yr.SlotMap {
 // hot: asked for every turn of the home.
 func (c *Client) Authority() time.Time {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.slots.Authority()
+	until := c.slots.Authority()
+	c.mu.Unlock()
+	if until.IsZero() {
+		return until
+	}
+	return until.Add(-c.Clock().SuspendedAt(time.Now()))
 }
+
+// withSuspensions converts a time to the scale of c.slots, which goes on during a suspension as the leader's clock does.
+func (c *Client) withSuspensions(at time.Time) time.Time { return at.Add(c.Clock().SuspendedAt(at)) }
 
 // SlotsInSync says that the replica of these slots, which are at home here by the map
 // of that version, has everything, and that nothing will be answered that it does

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"yr/master"
 	"yr/master/client"
 	"yr/master/masterpb"
+	"yr/pkg/clustertime"
 	"yr/pkg/yr"
 )
 
@@ -262,6 +264,22 @@ func TestANodeThatIsCutOffStopsBeforeItsSlotsAreGiven(t *testing.T) {
 		w.net.cable("b", true)
 		hs.until(t, hs.settled("a", "b"), 10*time.Second)
 		require.Equal(t, uint64(2), hs["b"].Incarnation())
+	})
+}
+
+func TestASuspensionEndsTheAuthorityUntilTheNextHeartbeat(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		var suspended atomic.Int64
+		laptop := w.join("laptop", func(o *client.Options) {
+			o.Clock = &clustertime.Clock{Suspended: func(time.Time) time.Duration { return time.Duration(suspended.Load()) }}
+			o.OnSlots = func(*yr.SlotMap) {}
+		})
+		pass(3 * time.Second)
+		require.True(t, time.Now().Before(laptop.Authority()))
+		suspended.Add(int64(time.Minute))
+		require.False(t, time.Now().Before(laptop.Authority()))
+		pass(2 * time.Second)
+		require.True(t, time.Now().Before(laptop.Authority()))
 	})
 }
 

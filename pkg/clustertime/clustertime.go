@@ -1,31 +1,48 @@
 // Package clustertime is the time by which keys expire and ended tasks are deleted.
 //
-// It begins at the wall clock of a cluster's first leader, and then advances with monotonic clocks only. Each response
-// to a heartbeat carries the leader's reading, and a new leader continues with its own. Where nobody can measure how
-// long a cluster was stopped, the stop does not count: a wall clock that is ahead would delete data.
+// It begins at the wall clock of a cluster's first leader, and then advances with monotonic clocks only, to which
+// it adds the suspensions of the machine. Each response to a heartbeat carries the leader's reading, and a new leader
+// continues with its own. Where nobody can measure how long a cluster was stopped, the stop does not count: a wall clock
+// that is ahead would delete data.
 package clustertime
 
 import (
 	"sync/atomic"
 	"time"
+
+	"yr/pkg/suspend"
 )
 
 // Clock is a daemon's reading of the cluster time. It is safe for concurrent use. Parameters named now, sent and
-// received are results of time.Now, of which only the monotonic reading is used.
+// received are results of time.Now, whose wall clock never advances the cluster time.
 type Clock struct {
-	Wall   func() time.Time // read while no leader has told the time; nil: time.Now
-	Uptime func() Uptime    // nil: it is unknown
+	Wall      func() time.Time // read while no leader has told the time; nil: time.Now
+	Uptime    func() Uptime    // nil: it is unknown
+	Suspended suspend.Counter  // nil: the machine is never suspended
 
 	base atomic.Pointer[reading] // nil while no leader has told the time
 }
 
 // reading is the cluster time at one moment of this process.
-type reading struct{ cluster, at time.Time }
+type reading struct {
+	cluster, at time.Time
+	suspended   time.Duration // in total, until at
+}
 
 // Uptime is a reading of a machine's monotonic clock, which outlives its daemons.
 type Uptime struct {
 	Boot    string        `json:"boot"` // differs between machines, and after each reboot; empty if unknown
 	Elapsed time.Duration `json:"elapsed_ns"`
+	// SinceBoot also counts suspensions. It is 0 in a checkpoint of 0.5.0.
+	SinceBoot time.Duration `json:"since_boot_ns,omitempty"`
+}
+
+// since returns the time from an earlier reading of the same boot.
+func (u Uptime) since(earlier Uptime) time.Duration {
+	if earlier.SinceBoot == 0 {
+		return u.Elapsed - earlier.Elapsed
+	}
+	return u.SinceBoot - earlier.SinceBoot
 }
 
 // Checkpoint is what a leader stores for a successor that has never been told the time.
@@ -43,7 +60,7 @@ func (c *Clock) Now() time.Time { return c.At(time.Now()) }
 func (c *Clock) At(now time.Time) time.Time {
 	switch base := c.base.Load(); {
 	case base != nil:
-		return base.cluster.Add(now.Sub(base.at))
+		return base.cluster.Add(now.Sub(base.at) + c.SuspendedAt(now) - base.suspended)
 	case c.Wall != nil:
 		return c.Wall().Round(0)
 	}
@@ -64,15 +81,16 @@ func (c *Clock) Follow(micros int64, sent, received time.Time) {
 	if micros == 0 {
 		return
 	}
+	took := received.Sub(sent) + c.SuspendedAt(received) - c.SuspendedAt(sent)
 	own, earliest := c.At(received), time.UnixMicro(micros)
-	latest := earliest.Add(received.Sub(sent) + time.Microsecond) // the reading is rounded down
+	latest := earliest.Add(took + time.Microsecond) // the reading is rounded down
 	switch isFirst := c.base.Load() == nil; {
 	case own.Before(earliest), isFirst && own.After(latest):
-		c.base.Store(&reading{earliest, received})
+		c.set(earliest, received)
 	case own.After(latest):
-		c.base.Store(&reading{latest, received})
+		c.set(latest, received)
 	case isFirst:
-		c.base.Store(&reading{own, received})
+		c.set(own, received)
 	}
 }
 
@@ -87,11 +105,11 @@ func (c *Clock) Lead(last Checkpoint, now time.Time) (mayBeBehind bool) {
 	case last.Micros == 0:
 		resumed = c.At(now)
 	case up.Boot != "" && up.Boot == last.Boot && up.Elapsed >= last.Elapsed:
-		resumed = resumed.Add(up.Elapsed - last.Elapsed)
+		resumed = resumed.Add(up.since(last.Uptime))
 	default:
 		mayBeBehind = true
 	}
-	c.base.Store(&reading{resumed, now})
+	c.set(resumed, now)
 	return mayBeBehind
 }
 
@@ -102,13 +120,23 @@ const agreement = 100 * time.Millisecond
 func (c *Clock) CatchUp(micros int64, now time.Time) bool {
 	isAhead := time.UnixMicro(micros).Sub(c.At(now)) > agreement
 	if isAhead {
-		c.base.Store(&reading{time.UnixMicro(micros), now})
+		c.set(time.UnixMicro(micros), now)
 	}
 	return isAhead
 }
 
 // Checkpoint returns what a leader stores.
 func (c *Clock) Checkpoint(now time.Time) Checkpoint { return Checkpoint{c.Micros(now), c.uptime()} }
+
+func (c *Clock) set(cluster, at time.Time) { c.base.Store(&reading{cluster, at, c.SuspendedAt(at)}) }
+
+// SuspendedAt is the suspend.Counter of this clock's machine.
+func (c *Clock) SuspendedAt(now time.Time) time.Duration {
+	if c.Suspended == nil {
+		return 0
+	}
+	return c.Suspended(now)
+}
 
 func (c *Clock) uptime() Uptime {
 	if c.Uptime == nil {

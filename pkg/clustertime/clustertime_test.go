@@ -37,3 +37,27 @@ func TestUnderAnOldLeaderTheTimeIsTheWallClock(t *testing.T) {
 	require.Equal(t, start, c.Now())
 	require.Zero(t, c.Micros(time.Now()))
 }
+
+func TestASuspensionCountsAlsoDuringAHeartbeat(t *testing.T) {
+	const night = 8 * time.Hour
+	resumed := start.Add(time.Second)
+	c := clustertime.Clock{Suspended: func(at time.Time) time.Duration {
+		if at.Before(resumed) {
+			return time.Minute
+		}
+		return time.Minute + night
+	}}
+	c.Lead(clustertime.Checkpoint{}, start)
+	c.Follow(c.Micros(start), start, resumed)
+	require.WithinDuration(t, resumed.Add(night), c.At(resumed), time.Millisecond)
+}
+
+func TestASuspensionDuringAStopCountsUnlessTheCheckpointIsOlder(t *testing.T) {
+	now := clustertime.Uptime{Boot: "same", Elapsed: 2 * time.Hour, SinceBoot: 30 * time.Hour}
+	for sinceBoot, stop := range map[time.Duration]time.Duration{21 * time.Hour: 9 * time.Hour, 0: time.Hour} {
+		c := clustertime.Clock{Uptime: func() clustertime.Uptime { return now }}
+		then := clustertime.Uptime{Boot: "same", Elapsed: time.Hour, SinceBoot: sinceBoot}
+		c.Lead(clustertime.Checkpoint{Micros: start.UnixMicro(), Uptime: then}, start)
+		require.WithinDuration(t, start.Add(stop), c.At(start), 0)
+	}
+}

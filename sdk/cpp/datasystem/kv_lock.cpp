@@ -1,6 +1,7 @@
 // Locks: a durable key with a time to live, whose value is its holder's random name.
 //
 // Whether a lock is held follows from the clock, so a renewal that hangs cannot delay the notice of a loss.
+#include <time.h>
 #include <unistd.h>
 
 #include "core/steady.h"
@@ -9,6 +10,18 @@
 
 namespace datasystem {
 namespace detail {
+
+// A clock that goes on while the machine is suspended, as the clock by which the key expires does.
+struct BootClock {
+    using duration = std::chrono::nanoseconds;
+    using time_point = std::chrono::time_point<BootClock, duration>;
+
+    static time_point now() {
+        timespec time{};
+        clock_gettime(CLOCK_BOOTTIME, &time);
+        return time_point(std::chrono::seconds(time.tv_sec) + duration(time.tv_nsec));
+    }
+};
 
 // One use of a lock. Its threads share it, and end after the release or the loss. Release does not wait for a renewal.
 class Claim : public std::enable_shared_from_this<Claim> {
@@ -85,28 +98,32 @@ private:
     };
 
     // The last tenth is a margin for clocks that run at different rates.
-    Steady::time_point ValidUntil() const { return sent_ + (ttl_ - ttl_ / 10); }
+    BootClock::time_point ValidUntil() const { return sent_ + (ttl_ - ttl_ / 10); }
 
     // The caller holds the mutex.
     bool StillHeld() {
         if (released_ || loss_) return false;
-        if (Steady::now() >= ValidUntil()) loss_ = kLate;
+        if (BootClock::now() >= ValidUntil()) loss_ = kLate;
         return !loss_;
     }
 
-    void SleepUntil(std::unique_lock<std::mutex> &lock, Steady::time_point end) {
-        changed_.wait_until(lock, end, [&] { return released_ || loss_; });
+    // A timed wait stops during a suspension, so the clock is read every second.
+    void SleepUntil(std::unique_lock<std::mutex> &lock, BootClock::time_point end) {
+        for (auto now = BootClock::now(); now < end; now = BootClock::now()) {
+            const auto step = std::min<BootClock::duration>(end - now, std::chrono::seconds(1));
+            if (changed_.wait_for(lock, step, [&] { return released_ || loss_; })) return;
+        }
     }
 
     Status Take(std::string_view expected) {
-        sent_ = Steady::now();
+        sent_ = BootClock::now();
         const Swapped result = Swap(expected, name_);
         mayOwn_ = mayOwn_ || result.unanswered || result.applied;
         DS_TRY(result.status);
         if (!result.applied) {
             return {K_TRY_AGAIN, "the lock " + key_ + " still has another holder; try again, or raise the timeout"};
         }
-        if (Steady::now() >= ValidUntil()) {
+        if (BootClock::now() >= ValidUntil()) {
             return {K_RPC_DEADLINE_EXCEEDED, "the lock " + key_ + " came too late to use; raise ttlSecond"};
         }
         fence_ = result.version;
@@ -116,10 +133,10 @@ private:
     void Renew() {
         std::unique_lock lock(mutex_);
         while (true) {
-            SleepUntil(lock, std::max(sent_ + ttl_ / 3, Steady::now() + kLongestPause));
+            SleepUntil(lock, std::max(sent_ + ttl_ / 3, BootClock::now() + kLongestPause));
             if (!StillHeld()) return;
             lock.unlock();
-            const auto sent = Steady::now();
+            const auto sent = BootClock::now();
             const Swapped result = Swap(name_, name_);
             lock.lock();
             if (!StillHeld()) return;
@@ -139,7 +156,7 @@ private:
         for (Pauses pauses(Steady::now() + Millis(link->timeoutMs));;) {
             const Swapped result = Swap(name_, "");
             mayBeDeleted = mayBeDeleted || result.applied || result.unanswered;
-            const bool mayHaveExpiredSince = Steady::now() >= ValidUntil();
+            const bool mayHaveExpiredSince = BootClock::now() >= ValidUntil();
             if (result.status.IsOk()) return mayBeDeleted || mayHaveExpiredSince ? Status() : Lost(kReplaced);
             if (!MayPass(result.status) || !pauses.Sleep()) return result.status;
         }
@@ -173,7 +190,7 @@ private:
 
     std::mutex mutex_;  // guards all below from Start to Release; never held during a request
     yr::core::SteadyCondition changed_;
-    Steady::time_point sent_;     // before the last successful request
+    BootClock::time_point sent_;  // before the last successful request
     const char *loss_ = nullptr;  // the reason
     bool released_ = false;
     std::thread::id notifier_;  // the thread for onLost, until it has ended

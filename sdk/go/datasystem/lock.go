@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yr/pkg/retry"
+	"yr/pkg/suspend"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
@@ -31,6 +32,12 @@ const (
 // abandonTimeout bounds the deletion of a key that a failed acquisition may have written. The key expires anyway.
 const abandonTimeout = time.Second
 
+// resumeCheck is how soon after a suspension of the machine a lock's context shows the loss. Timers stop meanwhile.
+const resumeCheck = time.Second
+
+// suspended is replaced by tests.
+var suspended suspend.Counter = suspend.Total
+
 // Lock is a lock that renews itself until it is released. Any goroutine may use it. It expires if its client is closed.
 type Lock struct {
 	client *Client
@@ -45,8 +52,9 @@ type Lock struct {
 	renewals sync.WaitGroup
 	release  sync.Once
 
-	mu   sync.Mutex // guards sent, and makes a loss final
-	sent time.Time  // before the last successful request
+	mu              sync.Mutex    // guards the next fields, and makes a loss final
+	sent            time.Time     // before the last successful request
+	suspendedBefore time.Duration // the machine's suspensions until sent
 }
 
 // Lock takes a durable lock, which is not reentrant. The lock outlasts a holder that has died by ttl, which is rounded
@@ -70,6 +78,7 @@ func (c *Client) Lock(ctx context.Context, key string, ttl, wait time.Duration) 
 	}
 	l.life, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	l.renewals.Go(l.renew)
+	l.renewals.Go(l.watch)
 	return l, nil
 }
 
@@ -79,7 +88,8 @@ func (l *Lock) Fence() uint64 { return l.fence }
 // Context ends when the lock is released or lost. After a loss, [context.Cause] wraps [ErrLockLost].
 func (l *Lock) Context() context.Context { return l.life }
 
-// Held reports whether the lock is neither lost nor released. It sends no request, and false is final.
+// Held reports whether the lock is neither lost nor released. It sends no request, and false is final. The time for
+// which the machine was suspended counts.
 func (l *Lock) Held() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,6 +133,7 @@ func (l *Lock) acquire(ctx context.Context, deadline time.Time) error {
 
 func (l *Lock) take(ctx context.Context, expected []byte) error {
 	l.sent = time.Now()
+	l.suspendedBefore = suspended(l.sent)
 	answer, err := l.swap(ctx, expected, l.name)
 	l.mayOwn = l.mayOwn || answer.GetApplied() || errors.Is(err, ErrOutcomeUnknown)
 	switch {
@@ -137,19 +148,28 @@ func (l *Lock) take(ctx context.Context, expected []byte) error {
 	return nil
 }
 
-// renew runs until the lock has ended. A timer notices the loss, because a request may block for longer.
+// watch notices that the lock's time is over, because a renewal may block for longer.
+func (l *Lock) watch() {
+	for alive := true; alive; {
+		l.mu.Lock()
+		left := l.timeLeft()
+		alive = l.stillHeld()
+		l.mu.Unlock()
+		alive = alive && retry.Sleep(l.life, min(left, resumeCheck))
+	}
+}
+
+// renew runs until the lock has ended.
 func (l *Lock) renew() {
-	expiry := time.AfterFunc(time.Until(l.validUntil()), func() { l.Held() })
-	defer expiry.Stop()
-	for backoff := newBackoff(); retry.Sleep(l.life, max(l.ttl/3-time.Since(l.sent), backoff.Next())); {
+	for backoff := newBackoff(); retry.Sleep(l.life, max(l.ttl/3-l.age(), backoff.Next())); {
 		sent := time.Now()
+		suspendedBefore := suspended(sent)
 		answer, err := l.swap(l.life, l.name, l.name)
 		l.mu.Lock()
 		switch {
 		case !l.stillHeld() || err != nil:
 		case answer.GetApplied():
-			l.sent = sent
-			expiry.Reset(time.Until(l.validUntil()))
+			l.sent, l.suspendedBefore = sent, suspendedBefore
 		default:
 			l.end(l.lost(lockReplaced))
 		}
@@ -165,10 +185,16 @@ func (l *Lock) stillHeld() bool {
 	return l.life.Err() == nil
 }
 
-// validUntil leaves a tenth of the time to live as a margin for clocks that run at different rates.
-func (l *Lock) validUntil() time.Time { return l.sent.Add(l.ttl - l.ttl/10) }
+// age is the time since the last successful request was sent, as the cluster counts it.
+func (l *Lock) age() time.Duration {
+	now := time.Now()
+	return now.Sub(l.sent) + suspended(now) - l.suspendedBefore
+}
 
-func (l *Lock) isLate() bool { return !time.Now().Before(l.validUntil()) }
+// timeLeft leaves a tenth of the time to live as a margin for clocks that run at different rates.
+func (l *Lock) timeLeft() time.Duration { return l.ttl - l.ttl/10 - l.age() }
+
+func (l *Lock) isLate() bool { return l.timeLeft() <= 0 }
 
 // deleteKey deletes the key if it has this lock's name, also after ctx has ended.
 func (l *Lock) deleteKey(ctx context.Context, limit time.Duration) error {

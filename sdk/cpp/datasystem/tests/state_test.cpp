@@ -1,9 +1,21 @@
 // Counters, conditional writes, times to live and listings.
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include <atomic>
 #include <csignal>
 #include <future>
 
 #include "datasystem/tests/clients.h"
+
+// For so long the machine seems to have been suspended. Only CLOCK_BOOTTIME counts that time.
+static std::atomic<time_t> suspendedSeconds;
+
+extern "C" int clock_gettime(clockid_t clock, timespec *time) noexcept {
+    const auto result = static_cast<int>(syscall(SYS_clock_gettime, clock, time));
+    if (clock == CLOCK_BOOTTIME) time->tv_sec += suspendedSeconds;
+    return result;
+}
 
 namespace datasystem {
 namespace {
@@ -121,6 +133,19 @@ TEST(KeyLock, ItRenewsItselfUntilItsKeyIsDeleted) {
     ASSERT_DONE(client.Del("lock-renewed"));
     EXPECT_CODE(lock.Release(), K_LOCK_LOST);
     EXPECT_DONE(lock.Release());
+}
+
+TEST(KeyLock, ASuspensionOfTheMachineCounts) {
+    std::promise<void> lost;
+    KeyLock lock;
+    Connected<KVClient> client;
+    ASSERT_DONE(client.Lock("suspended-lock", lock, {3600, 60'000, [&] { lost.set_value(); }}));
+    suspendedSeconds += 600;
+    EXPECT_TRUE(lock.Held());
+    suspendedSeconds += 3000;
+    EXPECT_EQ(lost.get_future().wait_for(std::chrono::minutes(1)), std::future_status::ready);
+    EXPECT_FALSE(lock.Held());
+    EXPECT_CODE(lock.Release(), K_LOCK_LOST);
 }
 
 TEST(KeyLock, AHolderIsToldWhileItsRenewalHangs) {
