@@ -121,5 +121,5 @@ func DeadLetters(ctx context.Context, c *client.Client, of yr.Actor, after strin
 
 // ActorResult shows what an action has returned.
 func ActorResult(result json.RawMessage, out *Output) error {
-	return out.Value(result, func() { out.Printf("%s\n", Plain(string(result))) })
+	return out.Value(result, func() { out.Printf("%s\n", Lines(result)) })
 }

@@ -58,7 +58,7 @@ func Announce(s *Started, out *Output) error {
 	case f.Mode == "agent":
 		out.Printf("\nNode %s has joined the cluster of %s. `yr nodes` lists its nodes.\n", f.Node, masterOf(join))
 	case !f.Temporary:
-		out.Printf("%s%s", reach(join)+services(f), joinHelp(f, s.tlsJoin, s.madeToken, out.Verbose))
+		out.Printf("%s%s", Lines(reach(join)+services(f)), Lines(joinHelp(f, s.tlsJoin, s.madeToken, out.Verbose)))
 	}
 	out.Printf("\nData is in %s\n", f.DataDir)
 	if risk := datadir.Risk(f.DataDir); risk != "" && !f.Temporary {
@@ -110,6 +110,9 @@ func joinHelp(f *session.File, tls tlsJoin, madeToken, verbose bool) string {
 	if madeToken {
 		token = readToken(f)
 		option, hint = "--token "+token, "whoever has the token may do everything"
+	}
+	if !verbose && net.ParseIP(j["function_master.ip"]).IsLoopback() { // no other machine could join
+		return "The cluster's token is in " + tokenFile(f) + ".\n" + tls.help
 	}
 	if !verbose {
 		return fmt.Sprintf("\nTo add a worker node, run this on it (%s):\n\n  yr start --join %s %s\n%s",

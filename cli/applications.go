@@ -96,7 +96,7 @@ func (a Application) Show(ctx context.Context) error {
 	return a.Out.Value(shown, func() {
 		a.Out.Printf("%s: release %d, %s\n", v.Name, r.Number, v.State)
 		for _, problem := range v.Problems {
-			a.Out.Printf("%s\n", problem)
+			a.Out.Printf("%s\n", Message(problem))
 		}
 		a.Out.Table([]any{"KIND", "NAME", "DETAIL"}, rows)
 		printRemaining(v, a.Out)

@@ -94,7 +94,7 @@ func printBackup(path string, bytes int64, index *backupset.Index, out *Output) 
 	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token.\n%s"+
 		"It does not hold files outside lasting folders, or databases on other servers.\n"+
 		"A restore needs the cluster's present token; keep that in another place.\n",
-		path, size(uint64(bytes)), describeLasting(index)) //nolint:gosec // a length
+		path, size(uint64(bytes)), Lines(describeLasting(index))) //nolint:gosec // a length
 	warnOfLasting(index, out)
 }
 

@@ -26,7 +26,7 @@ func PrintClusterEdition(view httpapi.ClusterEdition, target edition.Edition, ou
 	out.Printf("The cluster has edition %s.\n", view.Edition)
 	for _, change := range edition.Changes(edition.Oldest, view.Edition, edition.Cluster) {
 		for _, group := range nodesWithOldDefault(view, change.Rule) {
-			out.Printf("\n%s is pending on %s: %s.\n  Next: %s.\n", change.Rule, group.names(), change.Old, Plain(group.Step))
+			out.Printf("\n%s is pending on %s: %s.\n  Next: %s.\n", change.Rule, group.names(), change.Old, Message(group.Step))
 		}
 	}
 	changes := edition.Changes(view.Edition, target, edition.Cluster)
@@ -41,7 +41,7 @@ func PrintClusterEdition(view httpapi.ClusterEdition, target edition.Edition, ou
 	}
 	for _, n := range view.Nodes {
 		if n.Unknown != "" {
-			out.Printf("\nNothing is known of node %s: %s.\n", Plain(string(n.Node)), Plain(n.Unknown))
+			out.Printf("\nNothing is known of node %s: %s.\n", string(n.Node), n.Unknown)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func printEffect(groups []oldDefaultGroup, out *Output) {
 	for _, group := range groups {
 		switch {
 		case group.Step != "":
-			out.Printf("  It would be pending on %s: %s.\n", group.names(), Plain(group.Step))
+			out.Printf("  It would be pending on %s: %s.\n", group.names(), Message(group.Step))
 		case group.Met:
 			out.Printf("  It would apply at once on %s, where the old default is in use.\n", group.names())
 		default:
@@ -68,7 +68,7 @@ type oldDefaultGroup struct {
 	nodes []string
 }
 
-func (g oldDefaultGroup) names() string { return Plain(strings.Join(g.nodes, ", ")) }
+func (g oldDefaultGroup) names() string { return strings.Join(g.nodes, ", ") }
 
 func nodesWithOldDefault(view httpapi.ClusterEdition, rule edition.Rule) (groups []oldDefaultGroup) {
 	for _, n := range view.Nodes {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"debug/elf"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -77,7 +76,7 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 		return err
 	}
 	if len(pip) > 0 {
-		fmt.Fprintln(out.Err, "installing packages, unless the node has them")
+		out.Notef("installing packages, unless the node has them\n")
 	}
 	d, err := c.Deploy(ctx, u, opt.describe(e, uri, pip, env), true)
 	if err != nil {
@@ -103,7 +102,7 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 		out.Warnf("--runtime %s was asked for, but the code runs in %s; nodes need a command of that name on their PATH, and neither YR_PYTHON nor YR_JAVA set", opt.Runtime, used)
 	}
 	if opt.Public {
-		fmt.Fprintln(out.Err, publishAdvice)
+		out.Notef("%s\n", Lines(publishAdvice))
 	}
 	warn(d, out)
 	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers(d), d["url"]) })
@@ -163,7 +162,7 @@ func isRuntime(used, requested string) bool {
 
 func warn(d client.Description, out *Output) {
 	for _, warning := range d.Warnings() {
-		out.Warnf("%s", Plain(functions.WithFlagNames(warning)))
+		out.Warnf("%s", functions.WithFlagNames(warning))
 	}
 }
 

@@ -16,7 +16,7 @@ func printDryRun(o appspec.Outcome, out *Output) error {
 	list := func(title string, items []string) {
 		// Scripts for 0.4.0 take every line but the last for a difference.
 		if len(items) > 0 && o.Application.Edition.Has(edition.DryRunSecrets) {
-			out.Printf("%s: %s\n", title, Plain(strings.Join(items, ", ")))
+			out.Printf("%s: %s\n", title, strings.Join(items, ", "))
 		}
 	}
 	err := out.Value(o, func() {
@@ -25,7 +25,7 @@ func printDryRun(o appspec.Outcome, out *Output) error {
 		list("not checked", d.Unchecked)
 		list("secrets replaced by placeholders", d.Placeholders)
 		if len(d.Failed) == 0 {
-			result := strings.TrimSuffix("nothing was released; "+Plain(d.Caution), "; ")
+			result := strings.TrimSuffix("nothing was released; "+d.Caution, "; ")
 			out.Printf("%s: release %d loads; this was a dry run, and %s\n", o.Application.Name, o.Application.Release.Number, result)
 		}
 	})
@@ -34,5 +34,5 @@ func printDryRun(o appspec.Outcome, out *Output) error {
 	}
 	return yr.E("dry run", yr.UserCodeLoad, "these steps have failed, so the differences may be incomplete:\n%s\n"+
 		"They had placeholders for secrets. If they need the real values, only a release can check them, "+
-		"such as a staging copy with --name", Plain(strings.Join(d.Failed, "\n")))
+		"such as a staging copy with --name", strings.Join(d.Failed, "\n"))
 }

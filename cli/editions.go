@@ -76,7 +76,7 @@ func ShowEditions(ctx context.Context, ask func(func(*client.Client) error) erro
 
 func (p ProjectEdition) print(out *Output) {
 	out.Printf("Programs in this folder have edition %s (%s), unless they name another.\n",
-		p.Edition, Plain(cmp.Or(p.Source, "there is no pyproject.toml")))
+		p.Edition, cmp.Or(p.Source, "there is no pyproject.toml"))
 	if len(p.Changes) > 0 {
 		out.Printf("`edition = %q`, in [tool.yr] or in yr.init, would change these defaults:\n", edition.Newest)
 	}

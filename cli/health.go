@@ -64,7 +64,7 @@ func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, er
 			if f.Problem {
 				kind = "Problem"
 			}
-			out.Printf("%s: %s\n  %s\n", kind, Plain(f.Found), Plain(f.Advice))
+			out.Printf("%s: %s\n  %s\n", kind, Message(f.Found), Message(f.Advice))
 		}
 		if l := v.SecondLevel; l.Error != "" {
 			out.Printf("Second Level: FAILING: %s\n", l.Error)

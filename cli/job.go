@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
@@ -45,7 +44,7 @@ func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Ou
 	if opt.NoWait {
 		return 0, out.Value(v, func() { out.Printf("%s\n", v.ID) })
 	}
-	fmt.Fprintf(out.Err, "job %s is submitted\n", v.ID)
+	out.Notef("job %s is submitted\n", v.ID)
 	name, log := client.JobName{Tenant: v.Tenant, ID: v.ID}, out
 	if out.JSON {
 		log = &Output{Out: out.Err}
@@ -55,14 +54,14 @@ func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Ou
 	}
 	select {
 	case <-ctx.Done():
-		fmt.Fprintf(out.Err, "the job goes on; `yr job stop %s` ends it\n", name.ID)
+		out.Notef("the job goes on; `yr job stop %s` ends it\n", name.ID)
 		return exitInterrupted, nil
 	default:
 	}
 	if err != nil {
 		return 0, err
 	}
-	return exitStatusOf(v), out.Value(v, func() { fmt.Fprintln(out.Err, jobSummary(v)) })
+	return exitStatusOf(v), out.Value(v, func() { out.Notef("%s\n", jobSummary(v)) })
 }
 
 func exitStatusOf(v yr.SubmissionView) int {
@@ -87,7 +86,7 @@ func JobStatus(ctx context.Context, c *client.Client, name client.JobName, out *
 		return err
 	}
 	return out.Value(v, func() {
-		out.Printf("%s\n  command    %s\n  submitted  %s ago, at node %s\n", jobSummary(v), Plain(v.Command), age(v.Submitted), v.Home)
+		out.Printf("%s\n  command    %s\n  submitted  %s ago, at node %s\n", jobSummary(v), Message(v.Command), age(v.Submitted), v.Home)
 		if v.Instance != "" {
 			out.Printf("  driver     instance %s on node %s, for %s\n", v.Instance, v.Node, runningTime(v))
 		}
@@ -115,11 +114,11 @@ func DeleteJob(ctx context.Context, c *client.Client, name client.JobName, out *
 	return out.Value(v, func() { out.Printf("job %s is deleted\n", v.ID) })
 }
 
-func jobSummary(v yr.SubmissionView) string {
+func jobSummary(v yr.SubmissionView) Lines {
 	if v.Reason == "" {
-		return fmt.Sprintf("job %s %s", v.ID, v.State)
+		return Lines(sprintf("job %s %s", v.ID, v.State))
 	}
-	return fmt.Sprintf("job %s %s: %s", v.ID, v.State, Plain(v.Reason))
+	return Lines(sprintf("job %s %s: %s", v.ID, v.State, Message(v.Reason)))
 }
 
 func listJobs(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {

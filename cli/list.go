@@ -121,9 +121,9 @@ func Why(ctx context.Context, c *client.Client, id string, out *Output) error {
 		return err
 	}
 	return out.Value(e, func() {
-		out.Printf("%s %s is %s: %s\n", e.Kind, e.ID, e.State, Plain(e.Reason))
+		out.Printf("%s %s is %s: %s\n", e.Kind, e.ID, e.State, Message(e.Reason))
 		for i, step := range e.Trail {
-			out.Printf("%s%s\n", strings.Repeat("  ", min(i+1, maxIndent)), Plain(step))
+			out.Printf("%s%s\n", strings.Repeat("  ", min(i+1, maxIndent)), Message(step))
 		}
 	})
 }

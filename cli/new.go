@@ -63,7 +63,7 @@ func NewProject(kind, dir, version string, out *Output) error {
 	if err != nil {
 		return err
 	}
-	commands := strings.Join(p.commands, "\n  ")
+	commands := Lines(strings.Join(p.commands, "\n  "))
 	if p.sdk == nil {
 		if err = os.CopyFS(dir, files); err == nil && kind == "app" {
 			err = nameAfterFolder(dir)

@@ -62,7 +62,7 @@ func listNodes(ctx context.Context, c *client.Client, _ client.Filter, out *Outp
 				out.Printf("\nnode %s is not drained yet:\n", n.ID)
 			}
 			for _, blocker := range n.Blockers {
-				out.Printf("  %s\n", Plain(blocker.String()))
+				out.Printf("  %s\n", blocker.String())
 			}
 			if n.MoreBlockers > 0 {
 				out.Printf("  and %d more\n", n.MoreBlockers)
@@ -113,7 +113,7 @@ func drain(ctx context.Context, c *client.Client, node yr.Node, timeout time.Dur
 			return err
 		}
 		if left == timeout {
-			out.Printf("waiting for the masters: %v\n", err)
+			out.Printf("waiting for the masters: %s\n", Message(err.Error()))
 		}
 		if !retry.Sleep(ctx, drainRetry/2) {
 			return err

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 )
 
 // Output is where a command writes: tables and sentences for people, or one JSON
-// value for scripts. Warnings go to Err in either case.
+// value for scripts. Warnings go to Err in either case. Its methods escape their arguments, as text.go says.
 type Output struct {
 	Out, Err io.Writer
 	JSON     bool
@@ -26,28 +27,48 @@ func (o *Output) Value(v any, human func()) error {
 		human()
 		return nil
 	}
-	enc := json.NewEncoder(o.Out)
+	var encoded strings.Builder
+	enc := json.NewEncoder(&encoded)
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)
-	return enc.Encode(v)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	_, err := io.WriteString(o.Out, sprintf("%s", Lines(encoded.String())))
+	return err
 }
 
 // Printf writes for people; with -o json it writes nothing.
 func (o *Output) Printf(format string, args ...any) {
 	if !o.JSON {
-		_, _ = fmt.Fprintf(o.Out, format, args...)
+		_, _ = io.WriteString(o.Out, sprintf(format, args...))
+	}
+}
+
+// Notef is Printf to Err, also with -o json.
+func (o *Output) Notef(format string, args ...any) {
+	_, _ = io.WriteString(o.Err, sprintf(format, args...))
+}
+
+// Messagef writes a message with its line break to Err. On a terminal its further lines are indented, because a name in
+// it may have begun them.
+func (o *Output) Messagef(format string, args ...any) {
+	if message := fmt.Sprintf(format, args...); isTerminal(o.Err) {
+		o.Notef("%s\n", Message(message))
+	} else {
+		o.Notef("%s\n", Lines(message))
 	}
 }
 
 // Warnf writes a warning.
 func (o *Output) Warnf(format string, args ...any) {
-	_, _ = fmt.Fprintf(o.Err, "warning: "+format+"\n", args...)
+	o.Messagef("warning: %s", fmt.Sprintf(format, args...))
 }
 
 // Debugf writes what only -v shows.
 func (o *Output) Debugf(format string, args ...any) {
 	if o.Verbose {
-		_, _ = fmt.Fprintf(o.Err, format+"\n", args...)
+		o.Messagef(format, args...)
 	}
 }
 
@@ -88,14 +109,14 @@ var stateColors = map[string]text.Color{
 }
 
 func (o *Output) paint(cell any) any {
-	s, ok := cell.(string)
-	if !ok {
-		return cell
-	}
+	s, _ := cell.(string)
 	if color, ok := stateColors[s]; ok && o.colored() {
 		return color.Sprint(s)
 	}
-	return Plain(s)
+	if escaped := sprintf("%v", cell); escaped != fmt.Sprint(cell) {
+		return escaped
+	}
+	return cell // the table aligns numbers by their type
 }
 
 // colored reports whether Out is a terminal whose user has not set NO_COLOR.

@@ -66,13 +66,13 @@ func formatPools(status yr.PoolStatus) string {
 			fmt.Fprintf(&b, "    and %d more, which `yr pools` shows\n", len(status.Demand)-i)
 			break
 		}
-		fmt.Fprintf(&b, "    - %d x %s (%s): %s\n", d.Waiting, strings.TrimSpace(d.Kind+" "+d.Name), shapeText(d.Resources), d.Reason)
+		b.WriteString(sprintf("    - %d x %s (%s): %s\n", d.Waiting, strings.TrimSpace(d.Kind+" "+d.Name), shapeText(d.Resources), d.Reason))
 	}
 	if len(status.Pools) > 0 {
 		b.WriteString("  Pools:\n")
 	}
 	for _, p := range status.Pools {
-		fmt.Fprintf(&b, "    - %s: %s (min %d, max %d)\n", p.Name, machineCounts(&p), p.Min, p.Max)
+		b.WriteString(sprintf("    - %s: %s (min %d, max %d)\n", p.Name, machineCounts(&p), p.Min, p.Max))
 		line(&b, 6, "problem", p.Problem)
 	}
 	return b.String()

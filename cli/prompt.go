@@ -5,7 +5,6 @@ package cli
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -22,7 +21,7 @@ func askYesNo(ctx context.Context, question string, out *Output) bool {
 	if _, err := unix.IoctlGetTermios(unix.Stdin, attach.GetTermios); err != nil {
 		return false
 	}
-	fmt.Fprintf(out.Err, "%s [y/N] ", Plain(question))
+	out.Notef("%s [y/N] ", question)
 	answer := strings.ToLower(strings.TrimSpace(readStdin(ctx, true)))
 	return answer == "y" || answer == "yes"
 }
@@ -38,7 +37,7 @@ func askSecret(ctx context.Context, name string, out *Output) (string, error) {
 			return "", yr.Wrap("hide the input", yr.ParamInvalid, err)
 		}
 		defer func() { _ = unix.IoctlSetTermios(unix.Stdin, attach.SetTermios, settings) }()
-		fmt.Fprintf(out.Err, "%s: ", name)
+		out.Notef("%s: ", name)
 	}
 	value := strings.TrimSuffix(strings.TrimSuffix(readStdin(ctx, isTerminal), "\n"), "\r")
 	if value == "" {

@@ -5,7 +5,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -96,12 +95,12 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 	if req.Package, err = c.Upload(ctx, id.Tenant, packed.Zip); err != nil {
 		return err
 	}
-	notice := time.AfterFunc(slowRelease, func() { fmt.Fprintln(out.Err, "the cluster is installing packages and loading the code") })
+	notice := time.AfterFunc(slowRelease, func() { out.Notef("the cluster is installing packages and loading the code\n") })
 	req.Progress = func(text string) {
 		if text != "" {
 			notice.Stop()
 		}
-		fmt.Fprint(out.Err, Plain(terminalCodes.ReplaceAllString(text, "")))
+		out.Notef("%s", Lines(terminalCodes.ReplaceAllString(text, "")))
 	}
 	if !req.HasCommands() && requireRelease(ctx, c, "progress", "0.5") != nil {
 		req.Progress = nil // a node of 0.4.0 has none to show, and an older one cannot stream
@@ -168,7 +167,7 @@ func (opt *ReleaseOptions) warnOfDotenv(p *pyproject.Project, out *Output) {
 
 func printOutcome(ctx context.Context, w Where, c *client.Client, o appspec.Outcome, dryRun bool, out *Output) error {
 	for _, warning := range o.Warnings {
-		out.Warnf("%s", Plain(warning))
+		out.Warnf("%s", warning)
 	}
 	name, r := o.Application.Name, o.Application.Release
 	if dryRun {
@@ -203,7 +202,7 @@ func printDifferences(changes []appspec.Difference, all bool, out *Output) {
 	signs := map[string]string{"add": "+", "change": "~", "remove": "-"}
 	for _, d := range changes {
 		line := strings.TrimSpace(signs[d.Action] + " " + d.Kind + " " + d.Name)
-		out.Printf("%s\n", Plain(strings.TrimSuffix(line+": "+d.Detail, ": ")))
+		out.Printf("%s\n", strings.TrimSuffix(line+": "+d.Detail, ": "))
 	}
 }
 

@@ -36,9 +36,9 @@ func VerifyBackup(ctx context.Context, path string, out *Output) error {
 	}
 	warnOfLasting(c.Lasting, out)
 	if incomplete := checkComplete("verify the backup", path, c.Lasting); incomplete != nil {
-		return errors.Join(out.Value(c, func() { out.Printf("%s", describeBackup(c)) }), incomplete)
+		return errors.Join(out.Value(c, func() { out.Printf("%s", Lines(describeBackup(c))) }), incomplete)
 	}
-	return out.Value(c, func() { out.Printf("%s is intact. %s", path, describeBackup(c)) })
+	return out.Value(c, func() { out.Printf("%s is intact. %s", path, Lines(describeBackup(c))) })
 }
 
 // folderOf returns the folder of a backup, also if a link such as "latest" names it.
@@ -103,7 +103,7 @@ func Restore(ctx context.Context, path string, place DataDirOptions, skipLasting
 		warnOfSurvivors(c, out)
 	}
 	out.Printf("%s is restored in %s. %s`yr start --master` on this data directory begins a new cluster from it.\n"+
-		"Give it the old token (--token-file): environments and code in the backup are encrypted with it.\n", path, dir, describeBackup(c))
+		"Give it the old token (--token-file): environments and code in the backup are encrypted with it.\n", path, dir, Lines(describeBackup(c)))
 	return nil
 }
 

@@ -56,7 +56,7 @@ func ChangeSchedule(ctx context.Context, c *client.Client, action client.Schedul
 		return err
 	}
 	return out.Value(s, func() {
-		out.Printf("schedule %s %s\n", Plain(s.Project+"/"+s.Name), map[client.ScheduleAction]string{
+		out.Printf("schedule %s %s\n", s.Project+"/"+s.Name, map[client.ScheduleAction]string{
 			client.PauseSchedule:  "is paused",
 			client.ResumeSchedule: "runs next at " + taskTime(s.Next),
 			client.RunSchedule:    "has started task " + string(s.Last),

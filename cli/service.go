@@ -79,7 +79,7 @@ func SetAlias(ctx context.Context, c *client.Client, u yr.URN, a client.Alias, t
 		return err
 	}
 	u.Version = a.Name
-	return out.Value(a, func() { out.Printf("%s stands for %s\n", shortName(u), Plain(meaning(a))) })
+	return out.Value(a, func() { out.Printf("%s stands for %s\n", shortName(u), meaning(a)) })
 }
 
 // DeleteAlias removes an alias.

@@ -375,7 +375,7 @@ func (s *Started) await(ctx context.Context, starter *os.File, out *Output) (*se
 	defer context.AfterFunc(ctx, func() { _ = starter.SetReadDeadline(time.Now()) })()
 	g, err := greet(starter, func(notice string) {
 		timeout.Reset(readyTimeout)
-		out.Printf("%s\n", notice)
+		out.Printf("%s\n", Lines(notice))
 	})
 	if errors.Is(err, errNeverReady) {
 		// A Ctrl-C also ends a parent that has not left this process group yet, and that may be heard of first.

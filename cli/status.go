@@ -43,7 +43,8 @@ func Status(ctx context.Context, c *client.Client, out *Output) error {
 	v.Demand, v.Pools, v.Tiers = pools.Demand, pools.Pools, tiersOf(ctx, c)
 	v.Reached = reachedShares(ctx, c)
 	return out.Value(v, func() {
-		out.Printf("%s%s%s%s%s", v, formatPools(pools), formatStorage(v.Storage), formatTiers(v.Tiers), formatShares(v.Reached))
+		blocks := v.String() + formatPools(pools) + formatStorage(v.Storage) + formatTiers(v.Tiers) + formatShares(v.Reached)
+		out.Printf("%s", Lines(blocks))
 	})
 }
 
@@ -90,7 +91,7 @@ func (v statusView) String() string {
 	if members := v.Master.ScheduleTopo.Members; len(members) > 0 {
 		b.WriteString("  Topology:\n")
 		for _, m := range members {
-			fmt.Fprintf(&b, "    - %s: %s\n", m.Name, m.Address)
+			b.WriteString(sprintf("    - %s: %s\n", m.Name, m.Address))
 		}
 	}
 	fmt.Fprintf(&b, "  ReadyAgentsCount: %d\n", v.ReadyAgents)
@@ -98,12 +99,12 @@ func (v statusView) String() string {
 	if root.ID == "" {
 		return b.String()
 	}
-	fmt.Fprintf(&b, "  Resource: id=%s owner=%s\n", root.ID, root.OwnerID)
+	b.WriteString(sprintf("  Resource: id=%s owner=%s\n", root.ID, root.OwnerID))
 	unitLines(&b, 4, root)
 	if len(root.Fragment) > 0 {
 		b.WriteString("    Fragments:\n")
 		for _, id := range sortedKeys(root.Fragment) {
-			fmt.Fprintf(&b, "      %s:\n", id)
+			b.WriteString(sprintf("      %s:\n", id))
 			unitLines(&b, 8, root.Fragment[id])
 		}
 	}
@@ -116,9 +117,9 @@ func unitLines(b *strings.Builder, indent int, u httpapi.ResourceUnit) {
 	line(b, indent, "actualUse", amounts(u.ActualUse))
 }
 
-func line(b *strings.Builder, indent int, key, value string) {
+func line[T string | Message](b *strings.Builder, indent int, key string, value T) {
 	if value != "" {
-		fmt.Fprintf(b, "%s%s: %s\n", strings.Repeat(" ", indent), key, value)
+		b.WriteString(sprintf("%s%s: %s\n", strings.Repeat(" ", indent), key, value))
 	}
 }
 

@@ -100,7 +100,7 @@ func printMoved(all []tasks.Moved, dryRun bool, out *Output) error {
 		for _, one := range all {
 			switch {
 			case one.Error != "":
-				out.Printf("%s stays: %s\n", one.ID, Plain(one.Error))
+				out.Printf("%s stays: %s\n", one.ID, Message(one.Error))
 			case dryRun:
 				out.Printf("%s can move to %s\n", one.ID, one.Version)
 			default:
@@ -121,7 +121,7 @@ func printRemaining(v appspec.View, out *Output) {
 		return
 	}
 	if v.Remaining.Error != "" {
-		out.Warnf("the tasks of other releases could not be counted: %s", Plain(v.Remaining.Error))
+		out.Warnf("the tasks of other releases could not be counted: %s", v.Remaining.Error)
 	}
 	if len(v.Remaining.Tasks) == 0 {
 		return
@@ -132,6 +132,6 @@ func printRemaining(v appspec.View, out *Output) {
 		if open.Release == 0 {
 			origin = "a script's code"
 		}
-		out.Printf("  %d of %s on %s (%s)\n", open.Count, Plain(open.Function), origin, open.Version)
+		out.Printf("  %d of %s on %s (%s)\n", open.Count, open.Function, origin, open.Version)
 	}
 }

@@ -40,7 +40,7 @@ func ShowTask(t tasks.View, out *Output) error {
 	return out.Value(t, func() {
 		var b strings.Builder
 		v := t.Invocation
-		fmt.Fprintf(&b, "task %s is %s: %s\n", v.ID, v.State, t.Reason)
+		b.WriteString(sprintf("task %s is %s: %s\n", v.ID, v.State, Message(t.Reason)))
 		line(&b, 2, "project", t.Project)
 		line(&b, 2, "name", t.Function)
 		line(&b, 2, "version", t.Version)
@@ -55,16 +55,16 @@ func ShowTask(t tasks.View, out *Output) error {
 			line(&b, 2, "restarts", strconv.Itoa(v.Round))
 		}
 		for _, text := range v.Warnings {
-			line(&b, 2, "warning", text)
+			line(&b, 2, "warning", Message(text))
 		}
 		for _, e := range t.Pending {
 			line(&b, 2, "pending", fmt.Sprintf("event %q, sent %s: %s", e.Name, taskTime(e.At), e.Preview))
 		}
 		for i, a := range v.Attempts {
-			line(&b, 2, fmt.Sprint("attempt ", i+1), a.Explain())
-			line(&b, 4, "error", strings.ReplaceAll(strings.TrimSpace(a.Error), "\n", "\n    "))
+			line(&b, 2, fmt.Sprint("attempt ", i+1), Message(a.Explain()))
+			line(&b, 4, "error", Message(strings.TrimSpace(a.Error)))
 		}
-		out.Printf("%s", Plain(b.String()))
+		out.Printf("%s", Lines(b.String()))
 		var rows [][]any
 		for _, s := range t.Steps {
 			outcome := string(s.Outcome)
@@ -103,7 +103,7 @@ func explain(ctx context.Context, c *client.Client, id string) (yr.Explanation, 
 	if err != nil {
 		return yr.Explanation{}, err
 	}
-	e := yr.Explanation{ID: id, Kind: "task", Node: t.Home, State: string(t.Invocation.State), Reason: Plain(t.Reason), Worker: t.Invocation.Last().Worker}
+	e := yr.Explanation{ID: id, Kind: "task", Node: t.Home, State: string(t.Invocation.State), Reason: t.Reason, Worker: t.Invocation.Last().Worker}
 	if t.Invocation.State == tasks.Running {
 		// The first line of an instance's trail counts its calls. The task is explained also if its worker is not.
 		if worker, err := c.Why(ctx, e.Worker); err == nil && worker.State == yr.StateRunning.String() && len(worker.Trail) > 1 {
@@ -152,9 +152,9 @@ func ShowProjects(out *Output, projects ...tasks.Project) error {
 				if s.Paused {
 					next = "paused"
 				}
-				schedules = append(schedules, fmt.Sprintf("%s: %s, %s", brief(name, 32), s.Cron, next))
+				schedules = append(schedules, sprintf("%s: %s, %s", brief(name, 32), s.Cron, next))
 			}
-			rows = append(rows, []any{brief(p.Name, tasks.MaxProjectName), state, string(p.Home), time.Duration(p.Retention) * time.Second, strings.Join(schedules, "\n")})
+			rows = append(rows, []any{brief(p.Name, tasks.MaxProjectName), state, string(p.Home), time.Duration(p.Retention) * time.Second, Lines(strings.Join(schedules, "\n"))})
 		}
 		out.Table([]any{"PROJECT", "STATE", "HOME", "RETENTION", "SCHEDULES"}, rows)
 	})

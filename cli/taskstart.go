@@ -47,13 +47,13 @@ func StartTask(ctx context.Context, c *client.Client, s TaskStart, out *Output) 
 		return fmt.Errorf("task %s continues, but the wait for it has ended: %w", id, err)
 	}
 	if ended.State != tasks.Succeeded {
-		return fmt.Errorf("task %s is %s: %s", id, ended.State, Plain(ended.Error))
+		return fmt.Errorf("task %s is %s: %s", id, ended.State, ended.Error)
 	}
 	if !json.Valid(ended.Output) {
 		return fmt.Errorf("a Python program has started task %s with this key; `yr tasks show` has its result", id)
 	}
 	result := json.RawMessage(ended.Output)
-	return out.Value(map[string]any{"id": id, "result": result}, func() { out.Printf("%s\n", result) })
+	return out.Value(map[string]any{"id": id, "result": result}, func() { out.Printf("%s\n", Lines(result)) })
 }
 
 // findQueue finds a function in a project, or else in the current folder's application, or in the only

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"yr/gateway/client"
@@ -22,7 +21,7 @@ func CreateToken(ctx context.Context, c *client.Client, r tokens.Request, out *O
 		out.Warnf("the plain workers of the tenant default are administrators; give each team another tenant")
 	}
 	return out.Value(issued, func() {
-		fmt.Fprintf(out.Err, "token %s: %s of tenant %s, expires %s. It is not shown again.\n", issued.ID, issued.Role, issued.Tenant, expiry(issued.Expires))
+		out.Notef("token %s: %s of tenant %s, expires %s. It is not shown again.\n", issued.ID, issued.Role, issued.Tenant, expiry(issued.Expires))
 		out.Printf("%s\n", issued.Text)
 	})
 }

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -83,8 +82,8 @@ func watch(ctx context.Context, w Where, u yr.URN, out *Output, files func() (pa
 		if settled && (deployed == nil || !maps.Equal(state, deployed)) {
 			deployed = state
 			if err := deploy(scanner.outputs); err != nil && ctx.Err() == nil {
-				out.Warnf("%s", Plain(err.Error()))
-				fmt.Fprintln(out.Err, "Nothing was changed; save a file to try again.")
+				out.Warnf("%s", err.Error())
+				out.Notef("Nothing was changed; save a file to try again.\n")
 			}
 		}
 		previous = state

@@ -212,6 +212,10 @@ func (a *app) actorsSchema() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.out.Value(known, func() { a.out.Printf("%s\n", strings.Join(known.Items, "\n")) })
+		return a.out.Value(known, func() {
+			for _, name := range known.Items {
+				a.out.Printf("%s\n", name)
+			}
+		})
 	})
 }

@@ -5,7 +5,6 @@ package cmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
+	"yr/cli"
 	"yr/cli/ds"
 )
 
@@ -93,7 +93,7 @@ func reportData(name string, err error) int {
 	case errors.As(err, &status):
 		return int(status)
 	case errors.As(err, &usage):
-		_, _ = fmt.Fprintf(os.Stderr, "%s: error: %v\n", name, err)
+		(&cli.Output{Err: os.Stderr}).Messagef("%s: error: %v", name, err)
 		return exitUsage
 	}
 	ds.Log{Out: os.Stdout, Err: os.Stderr}.Errorf("%v", err)

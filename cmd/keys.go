@@ -3,6 +3,7 @@
 package cmd
 
 import (
+	"io"
 	"os"
 	"time"
 
@@ -82,7 +83,9 @@ func (a *app) keysGet() *cobra.Command {
 	c := &cobra.Command{
 		Use: "get KEY", Short: "Write the value of a key to standard output", Args: oneArg("a key"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.useKeys(c, &t, func(at *datasystem.Client) error { return cli.GetKey(c.Context(), at, args[0], wait, a.out.Out) })
+			return a.useKeys(c, &t, func(at *datasystem.Client) error {
+				return a.out.Relay(func(to io.Writer) error { return cli.GetKey(c.Context(), at, args[0], wait, to) })
+			})
 		},
 	}
 	durationVar(c.Flags(), &wait, "wait", 0, "wait for the key that `long` if it does not exist")

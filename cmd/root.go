@@ -199,11 +199,11 @@ func report(err error) int {
 	case errors.As(err, &status):
 		return int(status)
 	}
-	code := yr.CodeOf(err)
+	code, out := yr.CodeOf(err), &cli.Output{Err: os.Stderr}
 	if code == yr.Internal || errors.As(err, &usage) {
-		_, _ = fmt.Fprintf(os.Stderr, "error: %s\n", cli.Plain(err.Error()))
+		out.Messagef("error: %v", err)
 	} else {
-		_, _ = fmt.Fprintf(os.Stderr, "error: %s (%s, %d)\n", cli.Plain(err.Error()), code, int(code))
+		out.Messagef("error: %v (%s, %d)", err, code, int(code))
 	}
 	if errors.As(err, &usage) {
 		return exitUsage

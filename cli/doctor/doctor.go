@@ -87,9 +87,9 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 	healthy = !slices.ContainsFunc(r.Findings, func(f finding) bool { return f.Status == problem })
 	return healthy, out.Value(r, func() {
 		for _, f := range r.Findings {
-			out.Printf("%-8s %-13s %s\n", f.Status, f.Check, cli.Plain(f.Found))
+			out.Printf("%-8s %-13s %s\n", f.Status, f.Check, cli.Message(f.Found))
 			if f.Advice != "" {
-				out.Printf("%22s -> %s\n", "", cli.Plain(f.Advice))
+				out.Printf("%22s -> %s\n", "", cli.Message(f.Advice))
 			}
 		}
 	})

@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+
+	"yr/cli"
 )
 
 // Version is what dscli says of itself: the version, and the commit if the build knows it.
@@ -48,5 +50,5 @@ func (l Log) Warnf(format string, args ...any) { say(l.Err, "WARNING", format, a
 func (l Log) Errorf(format string, args ...any) { say(l.Err, "ERROR", format, args) }
 
 func say(w io.Writer, level, format string, args []any) {
-	_, _ = fmt.Fprintf(w, "[%s] %s\n", level, fmt.Sprintf(format, args...))
+	(&cli.Output{Err: w}).Messagef("[%s] %s", level, fmt.Sprintf(format, args...))
 }

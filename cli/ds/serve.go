@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -49,7 +48,7 @@ func (s *Service) Serve(args []string, version string, out *cli.Output) int {
 			return status
 		}
 	}
-	_, _ = fmt.Fprintf(out.Err, "%s%v\n", errorMark, err)
+	out.Messagef("%s%v", errorMark, err)
 	return 1
 }
 

@@ -74,9 +74,9 @@ func (u User) register(ctx context.Context, d client.Description, update bool) e
 		}
 	}
 	if d, err = u.At.Deploy(ctx, name, d, update); err == nil {
-		u.Out.Printf("%s is deployed\n", cli.Plain(d.Text("id")))
+		u.Out.Printf("%s is deployed\n", d.Text("id"))
 		// Scripts for openYuanrong look for this line.
-		u.Out.Printf("succeed to %s function: %s:%s\n", verb, cli.Plain(strings.TrimPrefix(name.Name, "0@")), name.Draft().Version)
+		u.Out.Printf("succeed to %s function: %s:%s\n", verb, strings.TrimPrefix(name.Name, "0@"), name.Draft().Version)
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func (u User) DeployRuntime(ctx context.Context, runtime, file string, fields []
 	has, err := u.At.HasRuntime(ctx, u.Tenant, strings.ToLower(d.Text("runtime")))
 	switch {
 	case has:
-		u.Out.Printf("Successfully deployed FaaS language runtime function %s\n", cli.Plain(d.Text("name")))
+		u.Out.Printf("Successfully deployed FaaS language runtime function %s\n", d.Text("name"))
 	case err == nil && file == "":
 		u.Out.Printf("%s needs no deployment, but the node has none with cloudpickle on its PATH: workers run on the Python that it has\n", runtime)
 	}
