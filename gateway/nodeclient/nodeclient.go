@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"yr/gateway/httpapi"
@@ -187,6 +188,9 @@ func (c *Client) Send(ctx context.Context, method, path string, q url.Values, bo
 		return resp, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode == http.StatusBadRequest && strings.HasPrefix(resp.Header.Get("Upgrade"), "TLS/") {
+		return nil, yr.E("ask the daemon", yr.Communication, "%s speaks TLS: use https. %s", c.where, c.loginAdvice())
+	}
 	return nil, failure(resp)
 }
 
@@ -204,7 +208,7 @@ func (c *Client) unreachable(ctx context.Context, err error) error {
 	var alert *net.OpError
 	if errors.As(err, &unverified) || errors.As(err, &alert) && alert.Op == "remote error" {
 		msg = "TLS with " + c.where + " failed; check that the token is this cluster's. With certificates of your own, " +
-			"values.fs.tls.base_path names the cluster's authority and this machine's certificate"
+			"values.fs.tls.base_path names the cluster's authority and this machine's certificate. " + c.loginAdvice()
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		msg = c.where + " does not speak TLS, which the token, the address or the configuration asks for"
@@ -216,6 +220,12 @@ func (c *Client) unreachable(ctx context.Context, err error) error {
 		}
 	}
 	return &yr.Error{Op: "ask the daemon", Code: code, Msg: msg, Err: err}
+}
+
+// loginAdvice is for a token that was issued before TLS was turned on, and so does not identify the authority.
+func (c *Client) loginAdvice() string {
+	return "If TLS was turned on after your login, run `yr login https://" + c.where + " --ca ca.crt`, " +
+		"with a copy of tls/ca.crt from a node's data directory"
 }
 
 func failure(resp *http.Response) error {

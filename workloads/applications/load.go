@@ -29,6 +29,9 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 	if _, err := r.opt.Registry.Replacement(ctx, r.old.functions(checkSequence), drafts); err != nil {
 		return err
 	}
+	if err := r.checkDefaultProject(ctx); err != nil {
+		return err
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	if dryRun || m.Release != "" || !r.changesOnlyModules() { // no database is migrated for code that does not load
 		for _, f := range drafts {

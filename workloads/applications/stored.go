@@ -18,6 +18,20 @@ import (
 // remainingTimeout keeps an election among the masters from delaying a view for long.
 const remainingTimeout = 10 * time.Second
 
+// checkDefaultProject refuses the first release of an application with its tenant's name if the tenant's scripts have
+// used that project. They get it without naming it, so nobody expects a release to take it over.
+func (r *rollout) checkDefaultProject(ctx context.Context) error {
+	if r.id.Name != string(r.id.Tenant) || r.old.Number != 0 {
+		return nil
+	}
+	stored, err := r.count(ctx)
+	if err != nil || !stored.HasProject {
+		return err
+	}
+	return r.id.errorf(yr.ParamInvalid, "the tasks of the tenant's scripts have a project of this name, which a release "+
+		"would take over; choose another name, or delete those tasks with `yr tasks undeploy %s`", r.id.Name)
+}
+
 // checkClasses warns of the changes of classes that stored values may not survive. With strict, it fails instead.
 // If strict is nil, the edition decides.
 func (r *rollout) checkClasses(ctx context.Context, strict *bool) error {

@@ -18,10 +18,6 @@ const importTimeout = 5 * time.Minute
 
 // Load imports a release's modules in a worker, and returns what they declare. It stores nothing.
 func Load(ctx context.Context, workers *pool.Workers, s Source) (Description, error) {
-	if s.Application == string(s.Tenant) {
-		return Description{}, core.E("application "+s.Application, core.ParamInvalid,
-			"the tasks of the tenant's scripts have a project of this name; choose another name")
-	}
 	if len(s.Entries)+len(s.Schedules) == 0 {
 		return Description{}, nil
 	}
