@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -112,7 +113,8 @@ func joinHelp(f *session.File, tls tlsJoin, madeToken, verbose bool) string {
 		option, hint = "--token "+token, "whoever has the token may do everything"
 	}
 	if !verbose && net.ParseIP(j["function_master.ip"]).IsLoopback() { // no other machine could join
-		return "The cluster's token is in " + tokenFile(f) + ".\n" + tls.help
+		return fmt.Sprintf("\nTo try a second node on this machine, run this (%s):\n\n  yr start --join %s %s %s\n%s",
+			hint, masterOf(j), option+tls.option, secondNodeOptions(f), tls.help)
 	}
 	if !verbose {
 		return fmt.Sprintf("\nTo add a worker node, run this on it (%s):\n\n  yr start --join %s %s\n%s",
@@ -147,6 +149,15 @@ Merge your own settings (-s) into the command. Whoever has the token may do ever
 it is kept in %[9]s, and --token-file FILE or YR_TOKEN keep it out of the command line.
 %[12]s`, j["etcd.ip"], j["etcd.peer_port"], j["etcd.port"], j["ds_master.ip"], j["ds_master.port"],
 		j["function_master.ip"], j["function_master.port"], token, tokenFile(f), masterOf(j), scheme(f), tls.help)
+}
+
+// secondNodeOptions keep a second node of this machine off the address and the files of a node on loopback.
+func secondNodeOptions(f *session.File) string {
+	host := "127.0.0.2"
+	if f.ClusterInfo.ForJoin["function_master.ip"] == host {
+		host = "127.0.0.3"
+	}
+	return fmt.Sprintf("--host %s --log-dir-prefix %s-2", host, filepath.Clean(f.Dir.Prefix))
 }
 
 // masterOf is what --join is given: every master that is known.

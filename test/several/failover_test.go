@@ -46,11 +46,26 @@ func TestEveryReadAnswersAfterAFailover(t *testing.T) {
 			return strings.Contains(nodes, "unreachable"), nodes
 		})
 	}
+	var needAllNodes []string // openYuanrong's responses cannot say that a node's part is missing, so they refuse
 	for _, n := range survivors {
 		for _, path := range paths {
 			status, body := readFrom(t, n, path)
+			if status != http.StatusOK && !strings.HasPrefix(path, "/yr/") && strings.Contains(string(body), "did not answer") {
+				needAllNodes = append(needAllNodes, path)
+				continue
+			}
 			assert.Equal(t, http.StatusOK, status, "%s on %s: %.300s", path, n.Name, body)
 		}
+	}
+	harness.Eventually(t, "the leader is given up", func() (bool, string) {
+		done := survivors[0].Yr("give-up", leader.Name)
+		return done.Code == 0, done.Err
+	})
+	for _, path := range needAllNodes {
+		harness.Eventually(t, path+" answers without the node", func() (bool, string) {
+			status, body := readFrom(t, survivors[0], path)
+			return status == http.StatusOK, string(body)
+		})
 	}
 }
 

@@ -54,12 +54,15 @@ def test_after_tls_is_turned_on_a_tenant_is_told_how_to_log_in(tmp_path: Path) -
         node.run(*node.command, "logout")
 
 
-def test_a_node_on_loopback_prints_no_command_for_other_machines(tmp_path: Path) -> None:
-    with Node(tmp_path) as node:
+def test_a_node_on_loopback_prints_a_command_for_this_machine(tmp_path: Path) -> None:
+    with Node(tmp_path / "node") as node, Node(tmp_path / "node-2") as second:
         ports = [f"-svalues.{name}=0" for name in node.free_ports]
         printed = node.yr("start", "--master", "--host", "127.0.0.1", *ports)
         node.running = True
-        assert "Only this machine" in printed and "--join" not in printed
+        [command] = re.findall(r"second node on this machine.*\n\n  yr (.*)", printed)
+        second.run(*second.command, *command.split(), *ports)
+        second.running = True
+        assert node.yr("nodes").count("ready") == 2
 
 
 def test_the_last_node_warns_only_of_keys_that_are_not_durable(tmp_path: Path) -> None:
