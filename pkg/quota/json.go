@@ -26,12 +26,13 @@ func (l *Limits) UnmarshalJSON(text []byte) (err error) {
 }
 
 func encodeAmounts(amounts map[string]float64, missing float64) ([]byte, error) {
-	items, others := make([]any, len(positional)), maps.Clone(amounts)
-	for i, name := range positional {
-		items[i] = missing
-		if amount, isSet := amounts[name]; isSet {
-			items[i] = amount
+	items, others := make([]any, 0, len(positional)+1), maps.Clone(amounts)
+	for _, name := range positional {
+		amount, isSet := amounts[name]
+		if !isSet {
+			amount = missing
 		}
+		items = append(items, amount)
 		delete(others, name)
 	}
 	if len(others) > 0 {
