@@ -79,10 +79,8 @@ input()
 # the stored text. The rows run in this order, so the commands that delete something come after those that show it.
 COMMANDS = {
     "list": [""],
-    **{
-        f"list {kind}": [""]
-        for kind in ["actors", "calls", "devices", "functions", "groups", "instances", "nodes", "objects"]
-    },
+    **{f"list {kind}": [""] for kind in ["actors", "calls", "devices", "functions", "groups", "instances"]},
+    **{f"list {kind}": [""] for kind in ["nodes", "objects"]},
     **{f"list {kind}": [""] for kind in ["sandboxes", "services", "streams", "workers"]},
     "list jobs": ["!"],
     "list tasks": ["!"],

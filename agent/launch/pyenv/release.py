@@ -125,7 +125,7 @@ def fits(pin: Pin) -> bool:
 
 
 def tools_of(reports: list[Any]) -> str:
-    """Return the constraints that choose the tools in these reports again. Two packages may need two versions of one."""
+    """Return the constraints that choose the tools in these reports again. Two builds may need two versions."""
     used: dict[str, set[str]] = {}
     for item in (item for report in reports for item in report["install"]):
         used.setdefault(normalize(item["metadata"]["name"]), set()).add(item["metadata"]["version"])
