@@ -189,7 +189,7 @@ lint: setup ## the linters, format checks and type checks of all languages
 	ruff check
 	ruff format --check
 	@$(PYTHON) scripts/typecheck.py
-	@$(PYTHON) scripts/task_layers.py
+	PYTHONPATH=sdk/python:scripts lint-imports --no-cache --no-logo
 	scripts/cpp.sh lint
 	scripts/java.sh lint
 	scripts/dashboard.sh lint

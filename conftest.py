@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parent
 BINARY = Path(os.environ.get("YR_BIN") or ROOT / "build" / "yr").resolve()
 os.environ["YR_BIN"] = str(BINARY)  # on import: the conftest.py files of the suites read it
 os.environ.setdefault("TEST_POISON_FREED_MEMORY", "1")  # see store/poison.go
-os.environ["YR_EDITION"] = runpy.run_path(str(ROOT / "sdk/python/yr/_edition_table.py"))["EDITIONS"][-1]
+os.environ["YR_EDITION"] = runpy.run_path(str(ROOT / "sdk/python/yr/_base/edition_table.py"))["EDITIONS"][-1]
 HARNESS = ROOT / "test" / "harness"
 sys.path.append(str(HARNESS))  # not in the option `pythonpath`, which the tests of wheels clear
 

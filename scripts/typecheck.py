@@ -22,9 +22,11 @@ ERROR = re.compile(r"^(?P<file>[^:]+):\d+: error: .* \[(?P<kind>[a-z-]+)\]$")
 NODE_ONLY = tuple(
     f"sdk/python/yr/{path}"
     for path in (
-        *("_worker/interrupts.py", "_tasks/runners/", "sandbox/_guard.py", "sandbox/_kernel.py", "adapters/lmcache.py"),
-        *("_core/copying.py", "_core/memfd.py", "_core/shm.py"),  # a remote driver maps no shared memory
-        "_service/watchdog.py",
+        *("_worker/interrupts.py", "_workloads/tasks/worker/runners/", "adapters/lmcache.py"),
+        *("sandbox/_guard.py", "sandbox/_kernel.py"),
+        # A remote driver maps no shared memory.
+        *("_base/pickling/copying.py", "_core/shared_memory/memfd.py", "_core/shared_memory/shm.py"),
+        "_workloads/services/watchdog.py",
     )
 )
 
@@ -47,7 +49,7 @@ def main() -> int:
     left: dict[str, set[str]] = defaultdict(set)
     unportable = [line for line in darwin if ERROR.match(line) and line not in linux and not line.startswith(NODE_ONLY)]
     for line in unportable:
-        print(f"{line} (on macOS; see sdk/python/yr/_core/system.py)")
+        print(f"{line} (on macOS; see sdk/python/yr/_base/system.py)")
     failed = bool(unportable)
     for line in linux:
         error = ERROR.match(line)

@@ -1,6 +1,6 @@
 package pyproject
 
-// The edition of the project that a folder belongs to. sdk/python/yr/_project.py finds it in the same way.
+// The edition of the project that a folder belongs to. sdk/python/yr/_base/project.py finds it in the same way.
 
 import (
 	"errors"

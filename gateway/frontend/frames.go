@@ -1,6 +1,6 @@
 package frontend
 
-// The format of the fast path to a Python application, whose end is yr/_service/frames.py. Sizes are 32 bits, little-endian.
+// The format of the fast path to a Python application, whose end is yr/_workloads/services/frames.py. Sizes are 32 bits, little-endian.
 //
 // A request is the size of its head, the size of its body, the head and the body. The head has one line each for the method,
 // the escaped path, the query, the values of appHeader and requestHeader, and every other header's lowercase name and value.

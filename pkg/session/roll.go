@@ -39,7 +39,7 @@ func Roll(dir, job string) string {
 }
 
 // ServicesRoll has the instances of services that have run on this node, each with its function's URN as its class.
-// Plain workers enter it themselves: sdk/python/yr/_service/files.py.
+// Plain workers enter it themselves: sdk/python/yr/_workloads/services/files.py.
 const ServicesRoll = "yr_services"
 
 // AddToRoll adds a worker to the roll of its job.

@@ -10,10 +10,10 @@ import (
 
 // files maps the path of each generated file to the function that returns its content.
 var files = map[string]func() string{
-	"docs/cli.md":                   commandsPage,
-	"pkg/config/settings.md":        settingsPage,
-	"sdk/cpp/core/fields.h":         cppFields,
-	"sdk/python/yr/_core/fields.py": pythonFields,
+	"docs/cli.md":                            commandsPage,
+	"pkg/config/settings.md":                 settingsPage,
+	"sdk/cpp/core/fields.h":                  cppFields,
+	"sdk/python/yr/_core/protocol/fields.py": pythonFields,
 
 	"docs/errors.md": fromPage("errors.tmpl"),
 	"docs/http.md":   fromPage("http.tmpl"),
@@ -22,7 +22,7 @@ var files = map[string]func() string{
 	"docs/editions.md":                                          fromEditions("manual.tmpl"),
 	"pkg/edition/table.go":                                      fromEditions("go.tmpl"),
 	"sdk/cpp/core/edition_table.h":                              fromEditions("cpp.tmpl"),
-	"sdk/python/yr/_edition_table.py":                           fromEditions("python.tmpl"),
+	"sdk/python/yr/_base/edition_table.py":                      fromEditions("python.tmpl"),
 	"sdk/java/src/main/java/org/yuanrong/jni/EditionRules.java": fromEditions("java.tmpl"),
 }
 

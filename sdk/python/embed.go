@@ -21,7 +21,7 @@ import (
 
 // The patterns leave out __pycache__, so running Python in the source tree does not change the binary.
 //
-//go:embed yr/py.typed yr/*.py yr/*/*.py yr/*/*/*.py yr/*/*/*/*.py
+//go:embed yr/py.typed yr/*.py yr/*/*.py yr/*/*/*.py yr/*/*/*/*.py yr/*/*/*/*/*.py
 var embedded embed.FS
 
 // Extract puts the SDK into a directory below dir that is named by the SDK's

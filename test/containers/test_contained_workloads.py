@@ -15,8 +15,8 @@ import pytest
 import yr
 from container_lab import HOST, Node, Registry, busybox_layer, packages_layer, python_layer
 from yr import actors
-from yr._core import http
-from yr._tasks import attempt
+from yr._core.transport import http
+from yr._workloads.tasks.steps import attempt
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("driver")]
 MULTINODE = Path(__file__).parents[2] / "build" / "tools" / "multinode"

@@ -13,8 +13,9 @@ from typing import Any, Callable
 import pytest
 import yr
 from container_lab import Node, until
-from yr._core import connection, http, wire
-from yr._core.current import require
+from yr._core.process.current import require
+from yr._core.protocol import wire
+from yr._core.transport import connection, http
 from yr_sandbox import ConnectionConfig, NetworkPolicy, Sandbox
 
 pytestmark = pytest.mark.long

@@ -8,7 +8,7 @@ import random
 import msgpack
 import numpy as np
 import pytest
-from yr._core import serialization
+from yr._core.encoding import serialization
 
 
 class Mesh:

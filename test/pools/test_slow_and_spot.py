@@ -14,7 +14,7 @@ import yr
 from node import YR, until
 from pooled import master
 from test_command_provider import PROVIDER
-from yr import _pools
+from yr._programs import pools as _pools
 from yr.futures import Executor
 
 pytestmark = pytest.mark.long

@@ -56,6 +56,7 @@ DIFFERENCES: dict[tuple[str, str], list[Difference]] = {
 # By release.
 SETTINGS: dict[str, list[Setting]] = {
     "0.5.0": [
+        Setting("conftest.py", "sdk/python/yr/_", "base/", "It reads a private file that has moved."),
         Setting(
             "conftest.py",
             '["EDITIONS"]',

@@ -17,7 +17,7 @@ import (
 	"yr/workloads/tasks/controller"
 )
 
-// releaseLoader stands for sdk/python/yr/_release/loader.py.
+// releaseLoader stands for sdk/python/yr/_workloads/releases/loader.py.
 type releaseLoader struct{}
 
 func (releaseLoader) call(string, arguments) any {
@@ -78,7 +78,7 @@ func (h *releasedTaskHost) round(work controller.Work, due string) controller.Up
 	return controller.Update{ID: work.ID, Restart: &tasks.Restart{Input: next}}
 }
 
-// jobDriver stands for sdk/python/yr/_job_driver.py. Its command prints a line and succeeds.
+// jobDriver stands for sdk/python/yr/_workloads/jobs/driver.py. Its command prints a line and succeeds.
 type jobDriver struct{ *worker }
 
 func (d jobDriver) call(method string, _ arguments) any {

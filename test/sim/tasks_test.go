@@ -1,6 +1,6 @@
 package sim
 
-// Durable tasks in projects of all masters, and the host that runs them as sdk/python/yr/_tasks/host.py does.
+// Durable tasks in projects of all masters, and the host that runs them as sdk/python/yr/_workloads/tasks/worker/host.py does.
 
 import (
 	"context"

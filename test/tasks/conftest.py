@@ -11,7 +11,7 @@ import tempfile
 
 import pytest
 from node import Node, until
-from yr import _edition
+from yr._base import edition as _edition
 
 
 @pytest.fixture(scope="module")

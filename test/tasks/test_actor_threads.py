@@ -18,7 +18,8 @@ import pytest
 import yr
 import yr.testing
 from node import TIMEOUT, until
-from yr import _edition, actors, tasks
+from yr import actors, tasks
+from yr._base import edition as _edition
 from yr.actors._request_keys import RequestKeys
 
 

@@ -13,7 +13,7 @@ import pytest
 import yr
 from node import TIMEOUT
 from yr import actors, tasks
-from yr._tasks import client
+from yr._workloads.tasks.data import client
 
 pytestmark = pytest.mark.usefixtures("node")
 

@@ -15,7 +15,7 @@ import pytest
 import yr
 from node import TIMEOUT, until
 from yr import tasks
-from yr._tasks import attempt, sequencer
+from yr._workloads.tasks.steps import attempt, sequencer
 
 pytestmark = pytest.mark.usefixtures("node")
 
@@ -285,7 +285,7 @@ def test_a_task_stays_awake_for_an_event_that_a_thread_sets(task):
 @both
 def test_a_task_stays_awake_for_a_thread_that_ends_while_the_worker_polls(task):
     async def body():
-        from yr._tasks.sequencer import Sequencer
+        from yr._workloads.tasks.steps.sequencer import Sequencer
 
         event, polls, loop = asyncio.Event(), threading.Event(), asyncio.get_running_loop()
         thread = threading.Thread(target=lambda: polls.wait() and loop.call_soon_threadsafe(event.set), daemon=True)

@@ -9,7 +9,8 @@ from decimal import Decimal
 import pytest
 import yr
 from node import TIMEOUT
-from yr import _edition, tasks
+from yr import tasks
+from yr._base import edition as _edition
 
 
 @dataclass

@@ -11,7 +11,8 @@ import yr
 import yr.testing
 from node import TIMEOUT, until
 from yr import tasks
-from yr._tasks import attempt, client, errors
+from yr._workloads.tasks.data import client, errors
+from yr._workloads.tasks.steps import attempt
 
 
 @pytest.fixture(params=["simulator", "node"], autouse=True)

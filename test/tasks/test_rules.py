@@ -14,7 +14,8 @@ import yr
 import yr.testing
 from node import TIMEOUT, until
 from yr import actors, tasks
-from yr._tasks import attempt, client, errors
+from yr._workloads.tasks.data import client, errors
+from yr._workloads.tasks.steps import attempt
 
 FOREVER = 86400
 

@@ -8,7 +8,8 @@ import yr
 import yr.testing
 from node import TIMEOUT
 from test_rules import asleep, ended
-from yr import _edition, actors, tasks
+from yr import actors, tasks
+from yr._base import edition as _edition
 
 NO_VARIABLE = {"YR_EDITION": ""}
 

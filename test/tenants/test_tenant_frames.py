@@ -5,7 +5,8 @@ import socket
 
 import pytest
 from teams import Team
-from yr._core import connection, control, wire
+from yr._core.protocol import control, wire
+from yr._core.transport import connection
 
 # The frame, its schema and its fields, for another tenant's ID and a new ID of the session.
 MESSAGES = {

@@ -1,7 +1,7 @@
 package command
 
 // The methods with which a job's driver runs a command for a waiting client. workloads/jobs/attached.go calls them, and
-// sdk/python/yr/_job_attached.py is their plain counterpart.
+// sdk/python/yr/_workloads/jobs/attached.py is their plain counterpart.
 
 import (
 	"errors"

@@ -1,6 +1,6 @@
 package command
 
-// The deadline of a service that runs once. sdk/python/yr/_service/watchdog.py is its plain counterpart.
+// The deadline of a service that runs once. sdk/python/yr/_workloads/services/watchdog.py is its plain counterpart.
 
 import (
 	"os"

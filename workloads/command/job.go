@@ -1,6 +1,6 @@
 package command
 
-// The driver of a job. workloads/jobs/driver.go calls it, and sdk/python/yr/_job_driver.py is its plain counterpart.
+// The driver of a job. workloads/jobs/driver.go calls it, and sdk/python/yr/_workloads/jobs/driver.py is its plain counterpart.
 
 import (
 	"encoding/json"
@@ -50,7 +50,7 @@ func (j *job) construct(args arguments) error {
 	j.stopping, j.ended, j.draining = make(chan struct{}), make(chan struct{}), make(chan struct{}, 1)
 	j.start, j.stop = sync.OnceFunc(func() { go j.run() }), sync.OnceFunc(func() { close(j.stopping) })
 	dir, _ := os.Getwd()
-	submission, err := json.Marshal(map[string]any{"runtime_env": runtimeEnv, "dir": dir}) // for sdk/python/yr/_job.py
+	submission, err := json.Marshal(map[string]any{"runtime_env": runtimeEnv, "dir": dir}) // for sdk/python/yr/_programs/job.py
 	return errors.Join(err, os.Setenv("YR_SUBMISSION", string(submission)), os.Setenv("YR_SUBMISSION_ID", id))
 }
 

@@ -1,7 +1,7 @@
 package command
 
 // The host of a service's command. workloads/services/DESIGN.md describes the methods, and
-// sdk/python/yr/_service/command.py is its plain counterpart.
+// sdk/python/yr/_workloads/services/command.py is its plain counterpart.
 
 import (
 	"cmp"

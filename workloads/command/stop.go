@@ -1,6 +1,6 @@
 package command
 
-// The graceful stop of a service's command. sdk/python/yr/_service/stop.py has the same rules and their reasons.
+// The graceful stop of a service's command. sdk/python/yr/_workloads/services/stop.py has the same rules and their reasons.
 
 import (
 	"bytes"

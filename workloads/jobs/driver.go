@@ -14,7 +14,7 @@ import (
 	"yr/workloads/pool"
 )
 
-// The driver is the instance that runs a job's command. Its class is Driver in sdk/python/yr/_job_driver.py.
+// The driver is the instance that runs a job's command. Its class is Driver in sdk/python/yr/_workloads/jobs/driver.py.
 const (
 	driverModule, driverClass = "yr._job_driver", "Driver"
 	driverNamespace           = "yr-jobs"

@@ -1,6 +1,6 @@
 package parts
 
-// Compares the dataclasses and models of two releases. sdk/python/yr/_records.py describes them, and applies the same
+// Compares the dataclasses and models of two releases. sdk/python/yr/_base/records.py describes them, and applies the same
 // rules to stored values.
 
 import (

@@ -33,7 +33,7 @@ func (s *Source) complete(o appspec.Options, d Description) appspec.Options {
 	env := s.Variables(d)
 	maps.Copy(env, s.Defaults.Env)
 	maps.Copy(env, o.Env)
-	env["YR_RELEASE_RENAMED"] = strings.Join(d.Renamed, ",") // read by sdk/python/yr/_records.py
+	env["YR_RELEASE_RENAMED"] = strings.Join(d.Renamed, ",") // read by sdk/python/yr/_base/records.py
 	o.Env = env
 	return o
 }

@@ -72,7 +72,7 @@ func (s *Source) WorkerSpec(d Description) pool.Spec {
 	}}
 }
 
-// describe runs sdk/python/yr/_release/loader.py.
+// describe runs sdk/python/yr/_workloads/releases/loader.py.
 func (s *Source) describe(ctx context.Context, workers *pool.Workers) (d Description, _ error) {
 	const op = "load the code"
 	request, err := json.Marshal(map[string]any{"entries": s.Entries, "schedules": s.Schedules})

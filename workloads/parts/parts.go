@@ -82,7 +82,7 @@ type Stored struct {
 const MaxCount = 10_000
 
 // Variables returns the environment variables of every worker of a release, including its services.
-// agent/launch/workdir.go and sdk/python/yr/_release read those that are not the user's.
+// agent/launch/workdir.go and sdk/python/yr/_programs/release.py read those that are not the user's.
 func (s *Source) Variables(d Description) map[string]string {
 	var classes []string
 	for _, actor := range d.Actors {

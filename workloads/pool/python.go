@@ -15,7 +15,7 @@ import (
 var ErrWrongPython = &core.Error{Code: core.ResourceConfigError, Op: "no interpreter fits"}
 
 // StartPickled is like Start, for code that needs the minor Python version in s.Options.Runtime. It tries s.Python, then that version on
-// the node's PATH, then the node's default. The worker checks its version before loading the code (yr/_python_version.py), because the
+// the node's PATH, then the node's default. The worker checks its version before loading the code (yr/_base/python_version.py), because the
 // interpreter at a path can change.
 func (ws *Workers) StartPickled(ctx context.Context, s Spec) (*Worker, error) {
 	runtime, env := s.Options.Runtime, map[string]string{}

@@ -116,7 +116,7 @@ type Policy struct {
 
 // Environment describes the workers of a function.
 type Environment struct {
-	Runner      string             `json:"runner"`            // a module of yr/_tasks/runners
+	Runner      string             `json:"runner"`            // a module of yr/_workloads/tasks/worker/runners
 	Source      string             `json:"source,omitempty"`  // the deployer's name for the code
 	Entry       string             `json:"entry,omitempty"`   // in a release, the "module:name" that workers import
 	Missing     string             `json:"missing,omitempty"` // if set without Image, the reason why no worker can start

@@ -21,7 +21,7 @@ from urllib.parse import urlsplit
 HOME = Path(sys.prefix)
 # Two machines with the same value can install the same files.
 PLATFORM = "-".join([sys.implementation.cache_tag, platform.machine(), "".join(platform.libc_ver())])
-# As in sdk/python/yr/_service/web.py. A group is needed if its first package is missing.
+# As in sdk/python/yr/_workloads/services/web.py. A group is needed if its first package is missing.
 SERVER = [["uvicorn", "httptools", "uvloop"], ["a2wsgi"], ["websockets"]]
 ADVICE = "make these packages available to this node, or choose new ones with `yr deploy --upgrade`"
 packaging = importlib.import_module("pip._vendor.packaging.requirements")

@@ -33,6 +33,7 @@ from __future__ import annotations
 
 import importlib
 import os
+import sys
 from typing import TYPE_CHECKING, Any
 
 # name -> (module, attribute; None is the module itself)
@@ -233,6 +234,21 @@ def __dir__() -> list[str]:
     return sorted({*globals(), *_LAZY_EXPORTS})
 
 
+class _MovedModuleFinder:
+    """Keeps the released names of private modules, which pickles and nodes use. ``yr._moved`` has the table."""
+
+    @classmethod
+    def find_spec(cls, name: str, path: Any = None, target: Any = None) -> Any:
+        if not name.startswith("yr._") or name == "yr._moved":
+            return None
+        spec = importlib.import_module("yr._moved").find_spec(name)
+        if spec and sys.meta_path[0] is not cls:  # an earlier finder could load the file again, under its other name
+            sys.meta_path.insert(0, cls)
+        return spec
+
+
+sys.meta_path.insert(0, _MovedModuleFinder)
+
 # pip lays the files of that distribution over ours without a word, and nothing of ours is left in there to say so.
 if os.path.exists(f"{__path__[0]}/datasystem/lib/libds_client_py.so"):
     importlib.import_module("warnings").warn(
@@ -255,7 +271,7 @@ if TYPE_CHECKING:
         testing as testing,
         trace as trace,
     )
-    from yr._inspection import (
+    from yr._programs.inspection import (
         InstanceInfo as InstanceInfo,
         ObjectInfo as ObjectInfo,
         current_instance as current_instance,
@@ -263,7 +279,7 @@ if TYPE_CHECKING:
         list_instances as list_instances,
         object_info as object_info,
     )
-    from yr._nodes import Node as Node, nodes as nodes
+    from yr._programs.nodes import Node as Node, nodes as nodes
     from yr.affinity import (
         Affinity as Affinity,
         AffinityKind as AffinityKind,

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from yr import _edition
+from yr._base import edition as _edition
 
 if TYPE_CHECKING:
     from yr.testing import Simulator

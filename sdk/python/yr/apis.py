@@ -11,13 +11,14 @@ import operator
 import sys
 from typing import TYPE_CHECKING, Any, Literal, cast, overload
 
-from yr import _edition, _forked, _named, _options, _pools, _units
-from yr._core import runtime as core
-from yr._core.ending import at_exit
-from yr._core.generics import T
-from yr._core.values import Values
-from yr._edition import Rule
-from yr._foreign import (
+from yr._base import edition as _edition, units as _units
+from yr._base.edition import Rule
+from yr._base.ending import at_exit
+from yr._base.generics import T
+from yr._core.services import runtime as core
+from yr._core.services.values import Values
+from yr._programs import forked as _forked, named as _named, options as _options, pools as _pools
+from yr._programs.foreign import (
     cpp_function,
     cpp_instance_class,
     cpp_instance_class_new,
@@ -26,7 +27,7 @@ from yr._foreign import (
     java_function,
     java_instance_class,
 )
-from yr._nodes import resources
+from yr._programs.nodes import resources
 from yr.config import MAX_INT32, ClientInfo, Config, CreateParam
 from yr.decorator.function_proxy import invoke
 from yr.decorator.instance_proxy import InstanceProxy, handle_of, instance, method

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from yr import _checkpoints, _code
-from yr._checkpoints import SnapstartInfo, SnapstartResponse
+from yr._programs import checkpoints as _checkpoints, code as _code
+from yr._programs.checkpoints import SnapstartInfo, SnapstartResponse
 from yr.decorator.instance_proxy import InstanceCreator, InstanceProxy
 from yr.runtime_holder import global_runtime
 

@@ -8,19 +8,19 @@ import secrets
 import sys
 from typing import TYPE_CHECKING
 
-from yr import _discovery, _job, _runtime_env, _settings
-from yr._core.runtime import Runtime
-from yr._core.system import NO_NODE, RUNS_NODES
-from yr._core.warn import no_effect
-from yr._discovery import Endpoint
-from yr._temporary import TemporaryCluster
+from yr._base.system import NO_NODE, RUNS_NODES
+from yr._base.warn import no_effect
+from yr._core.services.runtime import Runtime
+from yr._programs import discovery as _discovery, job as _job, runtime_env as _runtime_env, settings as _settings
+from yr._programs.discovery import Endpoint
+from yr._programs.temporary import TemporaryCluster
 from yr.config import Config
 from yr.err_type import ErrorCode
 from yr.exception import YRError
 from yr.log import get_logger, init_logger
 
 if TYPE_CHECKING:
-    from yr._core.remote import Remote
+    from yr._core.transport.remote import Remote
 
 _DRIVER = 1  # yr.Role
 
@@ -116,7 +116,7 @@ def _start_temporary(conf: Config) -> tuple[Endpoint, TemporaryCluster]:
 
 def _remote(conf: Config, server: _settings.Address) -> Remote:
     """The way to a node on another machine, with everything that ``Config`` says about it."""
-    from yr._core.remote import Remote  # it needs TLS, which takes time to import
+    from yr._core.transport.remote import Remote  # it needs TLS, which takes time to import
 
     files = conf.tls_config
     certificate = conf.certificate_file_path or (files.module_cert_path if files else "")
@@ -146,7 +146,7 @@ def _connect(conf: Config, endpoint: Endpoint | Remote) -> Runtime:
     near = isinstance(endpoint, Endpoint)
     kind = Runtime
     if _settings.without_data_system():
-        from yr._bypass import RuntimeWithoutDataSystem as kind
+        from yr._programs.bypass import RuntimeWithoutDataSystem as kind
     try:
         return kind.connect(
             endpoint.socket if near else endpoint,

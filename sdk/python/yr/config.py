@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any
 
-from yr import _units
+from yr._base import units as _units
 
 MAX_INT32 = 0x7FFFFFFF
 

@@ -28,7 +28,7 @@ from types import FrameType
 from typing import Any, Callable
 
 from yr import kv
-from yr._core import runtime as core
+from yr._core.services import runtime as core
 from yr.log import get_logger
 from yr.runtime_holder import global_runtime
 

@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from yr._edition import Rule, current, has, notice
+from yr._base.edition import Rule, current, has, notice
 
 __all__ = ["Rule", "current", "has", "notice"]

@@ -18,7 +18,7 @@ import traceback
 import types
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Union
 
-from yr._recipe import _rebuild as _rebuild, blank, dump, follow, portable, resemble, with_substitute
+from yr._base.pickling.recipe import _rebuild as _rebuild, blank, dump, follow, portable, resemble, with_substitute
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode, named, number
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from yr import _members
-from yr._core.current import current
-from yr._members import FunctionGroupHandler, FunctionGroupMethodProxy
+from yr._core.services.runtime import current
+from yr._programs import members as _members
+from yr._programs.members import FunctionGroupHandler, FunctionGroupMethodProxy
 from yr.config import FunctionGroupContext, FunctionGroupOptions
 from yr.decorator.function_proxy import FunctionProxy
 from yr.decorator.instance_proxy import InstanceCreator
@@ -51,7 +51,7 @@ def create_function_group(
     if isinstance(wrapper, FunctionProxy):
         return _members.call(wrapper, tuple(args or ()), group_size, options)
     if isinstance(wrapper, InstanceCreator):
-        return _members.make(wrapper, tuple(args or ()), group_size, options)
+        return _members.make(wrapper._yr, tuple(args or ()), group_size, options)
     _members.check(group_size, options)
     raise RuntimeError("function is not wrapped by @yr.invoke or @yr.instance")
 

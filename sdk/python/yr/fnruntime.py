@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from yr._core.serialization import Serialized
+from yr._core.encoding.serialization import Serialized
 from yr.generator import GeneratorEndError
 from yr.stream import Consumer, Producer
 

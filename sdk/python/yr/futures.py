@@ -19,10 +19,11 @@ from collections import Counter, deque
 from concurrent.futures import Future
 from typing import Any, Callable, NamedTuple
 
-from yr import _nodes, _pools, apis
-from yr._core.runtime import Runtime
-from yr._core.serialization import Faithful
-from yr._core.shared_buffers import SharedBuffers, WithSharedBuffers
+from yr import apis
+from yr._core.encoding.serialization import Faithful
+from yr._core.encoding.shared_buffers import SharedBuffers, WithSharedBuffers
+from yr._core.services.runtime import Runtime
+from yr._programs import nodes as _nodes, pools as _pools
 from yr.config import InvokeOptions
 from yr.decorator.function_proxy import FunctionProxy
 from yr.exception import YRError

@@ -5,21 +5,37 @@ from __future__ import annotations
 import weakref
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from yr._core.generics import Generic, T_co
-from yr.exception import GeneratorFinished
+from yr._base.generics import Generic, T_co
+from yr.object_ref import GeneratorEndError, ObjectRef
 
 if TYPE_CHECKING:
-    from yr._core.items import Items
-    from yr.object_ref import ObjectRef
+    from typing import Protocol
+
+    class Items(Protocol):
+        """The items of one call, in a cluster or in local mode."""
+
+        id: bytes
+
+        def next(self) -> ObjectRef[Any] | None:
+            """Wait for the next item; None if there is none."""
+
+        async def next_async(self) -> ObjectRef[Any] | None:
+            """Await the next item; None if there is none."""
+
+        def completed(self, keep_window: bool = False) -> ObjectRef[None]:
+            """Return the reference to the call's own result."""
+
+        def exhausted(self) -> bool:
+            """Return whether every item was taken."""
+
+        def abandon(self) -> None:
+            """Give up the remaining items."""
+
 
 __all__ = ["GeneratorEndError", "ObjectRefGenerator"]
 
 # The references that ``completed`` has returned, by the ID of their call. They read as None.
 completions: weakref.WeakValueDictionary[bytes, ObjectRef] = weakref.WeakValueDictionary()
-
-
-class GeneratorEndError(RuntimeError):
-    """What the result of a generator call itself holds: all items were given."""
 
 
 class ObjectRefGenerator(Generic[T_co]):
@@ -102,8 +118,3 @@ class _End:
 def _ended(count: int, call: bytes = b"") -> None:
     if call not in completions:
         raise GeneratorEndError(f"generator stop : it gave {count} items")
-
-
-def finished(error: Exception) -> Exception:
-    """The form of an error that an awaitable raises."""
-    return GeneratorFinished(str(error)) if isinstance(error, GeneratorEndError) else error

@@ -17,16 +17,34 @@ import uuid
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Callable
 
-from yr import _checkpoints
-from yr._core.switching import RLock
+from yr._base.switching import RLock
+from yr._programs import checkpoints as _checkpoints
 from yr.config import MAX_INT32, GroupOptions
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
 
 if TYPE_CHECKING:
-    from yr._core.runtime import Runtime
-    from yr.decorator.instance_proxy import InstanceProxy
+    from typing import Protocol
+
+    from yr._core.services.runtime import Runtime
+
+    class _Handle(Protocol):
+        """What a group needs of an instance's handle."""
+
+        _active: bool
+        _group: str
+        _waits: bool
+
+        @property
+        def instance_id(self) -> str: ...
+
+        def terminate(self) -> None: ...
+
+        def _started(self, runtime: Runtime, target: int, instance_id: str) -> None: ...
+
+        def _stopped(self) -> None: ...
+
 
 __all__ = ["Group"]
 
@@ -35,7 +53,7 @@ __all__ = ["Group"]
 class _Member:
     """An instance that belongs to a group."""
 
-    handle: InstanceProxy
+    handle: _Handle
     wire: dict[str, Any]  # its options, as they travel
     start: Callable[[dict[str, Any]], int]  # see Runtime.prepare
     checkpoint: str = ""  # of a suspended one
@@ -62,7 +80,7 @@ def _tables(runtime: Runtime) -> _Table:
     return _table
 
 
-def register(name: str, handle: InstanceProxy, wire: dict[str, Any], start: Callable[[dict[str, Any]], int]) -> None:
+def register(name: str, handle: _Handle, wire: dict[str, Any], start: Callable[[dict[str, Any]], int]) -> None:
     """Keep an instance until its group is invoked."""
     handle._group, handle._waits = name, True
     with _lock:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from yr._core import wire
-from yr._core.current import require
-from yr._core.peek import peek
-from yr._core.references import AWAY
-from yr._options import DEFAULT_NAMESPACE
+from yr._core.process.references import AWAY
+from yr._core.protocol import wire
+from yr._core.services.peek import peek
+from yr._core.services.runtime import require
+from yr._programs.options import DEFAULT_NAMESPACE
 from yr.generator import ObjectRefGenerator
 from yr.object_ref import ObjectRef
 
@@ -39,7 +39,7 @@ def listing(kind: str, *, local: bool = False) -> list[dict[str, Any]]:
     Raises:
         TimeoutError: the node did not answer within 30 s.
     """
-    from yr._core import http  # its imports are slow
+    from yr._core.transport import http  # its imports are slow
 
     runtime = require()
     runtime.catch_up()
@@ -48,7 +48,7 @@ def listing(kind: str, *, local: bool = False) -> list[dict[str, Any]]:
 
 def instances(*, ended: bool = False) -> list[dict[str, Any]]:
     """Return the rows of the tenant's instances. With ``ended``, those that have ended recently are included."""
-    from yr._core import http
+    from yr._core.transport import http
 
     runtime = require()
     runtime.catch_up()
@@ -59,7 +59,7 @@ def instances(*, ended: bool = False) -> list[dict[str, Any]]:
 
 def reconstructions() -> list[dict[str, Any]]:
     """Return the rows of this process's calls that run again for lost results. A node that is restarting has none."""
-    from yr._core import http
+    from yr._core.transport import http
 
     own = require()._prefix.decode()
     try:

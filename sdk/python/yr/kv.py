@@ -17,19 +17,19 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import TYPE_CHECKING, Any
 
-from yr._core import keyframes
-from yr._core.keyframes import Write
-from yr._core.keys import COMMUNICATION, NOT_FOUND, PARAM_INVALID, REASONS
-from yr._core.session import SessionLost
-from yr._core.wire import Failure, Place
+from yr._core.protocol import keyframes
+from yr._core.protocol.keyframes import Write
+from yr._core.protocol.wire import Failure, Place
+from yr._core.services.keys import COMMUNICATION, NOT_FOUND, PARAM_INVALID, REASONS
+from yr._core.transport.session import SessionLost
 from yr.config import CacheType
 from yr.err_type import ErrorCode
 from yr.exception import remote_error
 from yr.runtime_holder import global_runtime
 
 if TYPE_CHECKING:
-    from yr._core.keys import Answer
-    from yr._core.runtime import Runtime
+    from yr._core.services.keys import Answer
+    from yr._core.services.runtime import Runtime
 
 DEFAULT_TIMEOUT = 300  # seconds
 _REQUEST_MS = 60_000  # what everything but waiting for a key may take

@@ -17,8 +17,8 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, ClassVar
 
-from yr._core import measures, runtime as core
-from yr._core.measures import Measures, Series
+from yr._core.services import measures, runtime as core
+from yr._core.services.measures import Measures, Series
 
 __all__ = [
     "Alarm",

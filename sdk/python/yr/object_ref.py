@@ -9,13 +9,12 @@ from collections.abc import Generator
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Callable
 
-from yr import _edition
-from yr._core.current import current, require
-from yr._core.generics import AnyArgument, T_co
-from yr._core.references import Local, drop, nested
-from yr._edition import Rule
-from yr.exception import YRInvokeError, YRTimeoutError, direct_timeout, remote_error
-from yr.generator import finished
+from yr._base import edition as _edition
+from yr._base.edition import Rule
+from yr._base.generics import AnyArgument, T_co
+from yr._core.process.current import current, require
+from yr._core.process.references import Local, drop, nested
+from yr.exception import GeneratorFinished, YRInvokeError, YRTimeoutError, direct_timeout, remote_error
 
 if TYPE_CHECKING:  # imported where they are used: they cost more than the rest of the start
     import asyncio
@@ -220,7 +219,7 @@ class ObjectRef(AnyArgument[T_co]):
             elif isinstance(error, StopIteration):  # a future refuses it
                 future.set_exception(RuntimeError(f"remote code raised {error!r}"))
             else:
-                future.set_exception(finished(error))
+                future.set_exception(_finished(error))
 
         def ready() -> None:
             try:
@@ -297,3 +296,15 @@ def _restore(id: bytes) -> ObjectRef:
     if runtime is not None:
         runtime.adopt(id, ref)
     return ref
+
+
+class GeneratorEndError(RuntimeError):
+    """What the result of a generator call itself holds: all items were given."""
+
+
+GeneratorEndError.__module__ = "yr.generator"  # its public name, which pickles use
+
+
+def _finished(error: Exception) -> Exception:
+    """The form of an error that an awaitable raises."""
+    return GeneratorFinished(str(error)) if isinstance(error, GeneratorEndError) else error

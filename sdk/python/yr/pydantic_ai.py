@@ -13,7 +13,8 @@ from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from typing import Any
 
 from yr import tasks
-from yr._tasks import errors, operations, plain_steps
+from yr._workloads.tasks.data import errors
+from yr._workloads.tasks.steps import operations, plain_steps
 from yr.exception import YRValueError
 
 try:

@@ -18,8 +18,8 @@ import uuid
 from dataclasses import dataclass, field
 from typing import Any
 
-from yr._core.groups import CREATE, PENDING, REMOVE, WAIT
-from yr._placement import require_release_0_5
+from yr._core.services.groups import CREATE, PENDING, REMOVE, WAIT
+from yr._programs.placement import require_release_0_5
 from yr.common import types
 from yr.common.types import ResourceGroupUnit
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
@@ -217,7 +217,7 @@ def resource_group_table(resource_group_id: str | None = None) -> ResourceGroupU
     Args:
         resource_group_id: the name of one; None is all.
     """
-    from yr._core import http  # its imports cost more than the rest of this package
+    from yr._core.transport import http  # its imports cost more than the rest of this package
 
     runtime = global_runtime.get_runtime()
     if resource_group_id is None:

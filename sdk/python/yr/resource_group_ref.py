@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from yr._core.serialization import Serialized, decode
+from yr._core.encoding.serialization import Serialized, decode
 from yr.resource_group import ResourceGroup
 
 

@@ -6,15 +6,17 @@ import logging
 import os
 from typing import TYPE_CHECKING, Any, Callable
 
-from yr import _code, _edition, _options, log
-from yr._core import runtime as core
-from yr._core.switching import RLock
+from yr import log
+from yr._base import edition as _edition
+from yr._base.switching import RLock
+from yr._core.services import runtime as core
+from yr._programs import code as _code, options as _options
 from yr.exception import YRRuntimeError
 
 if TYPE_CHECKING:
-    from yr._core.runtime import Runtime
-    from yr._output import Output
-    from yr._temporary import TemporaryCluster
+    from yr._core.services.runtime import Runtime
+    from yr._programs.output import Output
+    from yr._programs.temporary import TemporaryCluster
     from yr.config import Config
 
 
@@ -78,7 +80,7 @@ class RuntimeHolder:
 
     def _open(self, conf: Config) -> Runtime:
         if conf.local_mode:
-            from yr import _local
+            from yr._programs import local as _local
 
             runtime, self._temporary = _local.open_runtime(conf), None
             self.code, self.options = _local.code, _local.options
@@ -88,7 +90,7 @@ class RuntimeHolder:
             runtime, self._temporary = cluster_mode_runtime.open_driver(conf)
             self.code, self.options = _code, _options
             if conf.log_to_driver:
-                from yr import _output
+                from yr._programs import output as _output
 
                 self._output = _output.follow(runtime, conf.dedup_logs)
         if conf.log_dir != "./":  # somebody has chosen it

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from yr._core import portable, serialization as core
+from yr._core.encoding import portable, serialization as core
 from yr.common.constants import Metadata
 
 __all__ = ["Serialization", "register_pack_hook", "register_unpack_hook"]

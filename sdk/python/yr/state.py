@@ -14,8 +14,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from yr._core.durable import Unsaved
-from yr._core.runtime import ROLE_WORKER
+from yr._core.services.durable import Unsaved
+from yr._core.services.runtime import ROLE_WORKER
 from yr.exception import remote_error
 from yr.runtime_holder import global_runtime
 

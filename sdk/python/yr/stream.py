@@ -19,8 +19,9 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Any
 
-from yr._core import stream_frames as frames, streams
-from yr._core.session import SessionLost
+from yr._core.protocol import stream_frames as frames
+from yr._core.services import streams
+from yr._core.transport.session import SessionLost
 from yr.exception import YRRuntimeError, remote_error
 from yr.runtime_holder import global_runtime
 

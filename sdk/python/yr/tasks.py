@@ -10,17 +10,27 @@
 docs/tasks.md has the whole of it.
 """
 
-from yr._tasks.attempt import Attempt, current, progress
-from yr._tasks.database_results import step_results_table
-from yr._tasks.database_steps import transaction
-from yr._tasks.errors import Cancelled, Failed, Fatal, NoEvent, NoReply, NotFound, StepTimedOut, TaskError, TimedOut
-from yr._tasks.replies import Request, receive
-from yr._tasks.run import Run, Status, results, search
-from yr._tasks.steps import now, random, step, step_key, uuid
-from yr._tasks.streams import Item, Stream, emit
-from yr._tasks.task import Task, find, task
-from yr._tasks.undo import UNKNOWN, undone_step_key
-from yr._tasks.waits import first, join, restart, sleep, wait_for
+from yr._workloads.tasks.data.database_results import step_results_table
+from yr._workloads.tasks.data.errors import (
+    Cancelled,
+    Failed,
+    Fatal,
+    NoEvent,
+    NoReply,
+    NotFound,
+    StepTimedOut,
+    TaskError,
+    TimedOut,
+)
+from yr._workloads.tasks.handles.run import Run, Status, results, search
+from yr._workloads.tasks.handles.task import Task, find, task
+from yr._workloads.tasks.steps.attempt import Attempt, current, progress
+from yr._workloads.tasks.steps.database_steps import transaction
+from yr._workloads.tasks.steps.replies import Request, receive
+from yr._workloads.tasks.steps.steps import now, random, step, step_key, uuid
+from yr._workloads.tasks.steps.streams import Item, Stream, emit
+from yr._workloads.tasks.steps.undo import UNKNOWN, undone_step_key
+from yr._workloads.tasks.steps.waits import first, join, restart, sleep, wait_for
 
 __all__ = [
     "UNKNOWN",

@@ -20,9 +20,9 @@ import time
 from types import TracebackType
 from typing import Any, Callable, TypeVar
 
-from yr._booleans import variable_is_on
-from yr._core import tracing
-from yr._core.switching import RLock
+from yr._base.booleans import variable_is_on
+from yr._base.switching import RLock
+from yr._core.process import tracing
 from yr.log import get_logger, get_trace_id
 
 __all__ = ["Span", "SpanContext", "Tracer", "get_tracer", "in_context_span"]

@@ -25,14 +25,38 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Callable
 
-from yr._booleans import variable_is_on
-from yr._core import serialization
-from yr._core.current import current
-from yr._core.execution import resume
+from yr._base.booleans import variable_is_on
+from yr._core.encoding import serialization
+from yr._core.services.execution import resume
+from yr._core.services.runtime import current
 from yr.exception import YRRuntimeError
 
 if TYPE_CHECKING:
-    from yr._worker.tasks import Tasks
+    from typing import Protocol
+
+    from yr._core.services.runtime import Runtime
+
+    class _Tasks(Protocol):
+        """What this module sets and asks in a worker. ``yr._worker.tasks.Tasks`` explains each member."""
+
+        runtime: Runtime
+        keep_results: bool
+        methods_of_class: bool
+        reuse_after_error: bool
+        exit_is_crash: bool
+        failed: bool
+        yield_value: Callable[[float], Any] | None
+        convert_error: Callable[[BaseException], Exception] | None
+        current_call: Callable[[], bytes | None]
+        cancel_requests: set[bytes]
+        noticed_cancels: set[bytes]
+
+        def exit_after_call(self) -> None: ...
+
+        def call_target(self) -> tuple[Any, str] | None: ...
+
+        def requested_memory(self) -> float | None: ...
+
 
 __all__ = [
     "call_id",
@@ -161,9 +185,9 @@ def requested_memory() -> float | None:
     return _tasks("requested_memory").requested_memory() if is_worker() else None
 
 
-def _tasks(function: str) -> Tasks:
+def _tasks(function: str) -> _Tasks:
     runtime = current()
     if runtime is None or not is_worker():
         raise YRRuntimeError(f"yr.worker.{function} was called outside of a worker; call it in a function or a method")
-    tasks: Tasks = runtime.tasks
+    tasks: _Tasks = runtime.tasks
     return tasks

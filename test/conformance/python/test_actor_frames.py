@@ -11,8 +11,9 @@ import pytest
 import yr
 from node import until
 from yr import actors
-from yr._core import actor_frames, http, wire
-from yr._core.current import current
+from yr._core.process.current import current
+from yr._core.protocol import wire
+from yr._core.transport import actor_frames, http
 
 
 class Counter(actors.Actor[int]):

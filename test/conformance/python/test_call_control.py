@@ -11,7 +11,7 @@ import signal
 import pytest
 import yr
 from node import until
-from yr._core import runtime as core
+from yr._core.services import runtime as core
 
 TIMEOUT = 60
 in_cluster = pytest.mark.parametrize("place", ["own node", "other node"], indirect=True)

@@ -11,7 +11,7 @@ import cloudpickle
 import pytest
 import yr
 from node import until
-from yr._core import runtime as core
+from yr._core.services import runtime as core
 
 pytestmark = pytest.mark.usefixtures("driver")
 

@@ -8,7 +8,7 @@ import sys
 import time
 
 import yr
-from yr import _output
+from yr._programs import output as _output
 
 
 @yr.instance

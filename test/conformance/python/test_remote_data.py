@@ -7,7 +7,7 @@ import time
 from typing import Any
 
 import pytest
-from yr import _discovery
+from yr._programs import discovery as _discovery
 from yr.datasystem import KVClient, ObjectClient, OutcomeUnknownError, StreamClient, WriteMode
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import yr
 from yr import actors
-from yr._core.current import current
-from yr._core.http import Connection
+from yr._core.process.current import current
+from yr._core.transport.http import Connection
 from yr.datasystem import KVClient
 from yr.object_ref import ObjectRef
 

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// referenceMark is in each pickle that refers to a stored value; see yr/_tasks/values.py.
+	// referenceMark is in each pickle that refers to a stored value; see yr/_workloads/tasks/data/values.py.
 	referenceMark = "_stored"
 	sumLen        = 64  // of a SHA-256 in hex
 	maxNested     = 256 // entries of Controller.nestedValues

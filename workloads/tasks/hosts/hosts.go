@@ -1,4 +1,4 @@
-// Package hosts creates task workers, which are instances of Host in sdk/python/yr/_tasks/host.py. Each worker has its own job, so
+// Package hosts creates task workers, which are instances of Host in sdk/python/yr/_workloads/tasks/worker/host.py. Each worker has its own job, so
 // everything that its tasks create in the cluster ends with the worker.
 package hosts
 

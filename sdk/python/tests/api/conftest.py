@@ -6,7 +6,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from yr._core import runtime as core
+from yr._core.services import runtime as core
 from yr.object_ref import ObjectRef
 from yr.runtime_holder import global_runtime
 

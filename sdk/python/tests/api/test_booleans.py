@@ -4,8 +4,8 @@ import re
 from pathlib import Path
 
 import pytest
-from yr._booleans import variable_is_on
-from yr._tasks import variables
+from yr._base.booleans import variable_is_on
+from yr._workloads.tasks.steps import variables
 from yr.ray import _strict
 
 ROOT = Path(__file__).resolve().parents[4]

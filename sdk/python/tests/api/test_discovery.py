@@ -11,8 +11,8 @@ import threading
 
 import pytest
 import yr
-from yr import _discovery, _temporary
-from yr._settings import Address
+from yr._programs import discovery as _discovery, temporary as _temporary
+from yr._programs.settings import Address
 
 LINE = (
     "local_ip:127.0.0.1,master_ip:127.0.0.2,etcd_ip:127.0.0.2,etcd_port:1,"

@@ -6,7 +6,7 @@ import sys
 import pytest
 import yr
 from node import run
-from yr import _edition, _project
+from yr._base import edition as _edition, project as _project
 
 pytestmark = pytest.mark.edition("")
 

@@ -6,7 +6,7 @@ import msgpack
 import pytest
 import yr
 from yr import apis
-from yr._core import portable, serialization
+from yr._core.encoding import portable, serialization
 
 URN = "sn:cn:yrk:default:function:0-yr-mycpp:$latest"
 KEY = "default/0-yr-mycpp/$latest"

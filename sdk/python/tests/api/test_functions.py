@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 import cloudpickle
 import pytest
 import yr
-from yr import _code
-from yr._core import runtime as core
+from yr._core.services import runtime as core
+from yr._programs import code as _code
 from yr.runtime_holder import global_runtime
 
 

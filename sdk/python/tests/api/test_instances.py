@@ -10,7 +10,7 @@ import sys
 import cloudpickle
 import pytest
 import yr
-from yr._core import runtime as core
+from yr._core.services import runtime as core
 from yr.decorator._descriptor import ClassDescriptor
 
 

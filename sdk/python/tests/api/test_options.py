@@ -8,7 +8,7 @@ import pickle
 
 import pytest
 import yr
-from yr import _options
+from yr._programs import options as _options
 from yr.config import ResourceGroupOptions
 
 

@@ -10,8 +10,8 @@ from collections import Counter
 from types import SimpleNamespace
 
 import pytest
-from yr import _output
-from yr._output import Repeats
+from yr._programs import output as _output
+from yr._programs.output import Repeats
 
 
 class Screen:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from yr import _runtime_env
+from yr._programs import runtime_env as _runtime_env
 
 
 @pytest.fixture(autouse=True)

@@ -9,7 +9,8 @@ import sys
 
 import pytest
 import yr
-from yr import _env_file, _settings
+from yr._base import env_file as _env_file
+from yr._programs import settings as _settings
 from yr.config import Config
 from yr.config_manager import ConfigManager
 

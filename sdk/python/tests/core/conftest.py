@@ -8,7 +8,8 @@ import threading
 
 import pytest
 from fake_agent import FakeAgent
-from yr._core import references, runtime as core
+from yr._core.process import references
+from yr._core.services import runtime as core
 
 
 def _descriptors() -> int:

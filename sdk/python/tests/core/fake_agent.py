@@ -15,9 +15,10 @@ import time
 from pathlib import Path
 from typing import Any, Callable
 
-from yr._core import control, serialization, wire
-from yr._core.connection import _read_exactly
-from yr._core.memfd import memfd
+from yr._core.encoding import serialization
+from yr._core.protocol import control, wire
+from yr._core.shared_memory.memfd import memfd
+from yr._core.transport.connection import _read_exactly
 
 WAIT = 60.0
 

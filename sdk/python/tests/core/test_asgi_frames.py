@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from yr._service import disconnects, frames
+from yr._workloads.services import disconnects, frames
 
 FAILED = [b"500\ncontent-type\ntext/plain; charset=utf-8\ncontent-length\n21", b"Internal Server Error", b""]
 SIZED = b"200\ncontent-length\n2"

@@ -2,7 +2,7 @@
 
 import random
 
-from yr._core.backoff import Backoff, exponential
+from yr._base.backoff import Backoff, exponential
 
 
 def test_delays_double_up_to_the_limit() -> None:

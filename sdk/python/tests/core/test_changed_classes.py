@@ -9,8 +9,9 @@ import typing
 import pytest
 import yr
 import yr.testing
-from yr import _records, actors, tasks
-from yr._tasks import classes, fingerprint, rematch, shapes, stored_fields, values
+from yr import actors, tasks
+from yr._base import records as _records
+from yr._workloads.tasks.data import classes, fingerprint, rematch, shapes, stored_fields, values
 from yr.actors import _encoding, _host
 
 SOURCE = """

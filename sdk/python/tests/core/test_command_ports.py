@@ -1,6 +1,6 @@
 import socket
 
-from yr._service.ports import LOOPBACK, reserve
+from yr._workloads.services.ports import LOOPBACK, reserve
 
 
 def test_a_port_is_reserved_before_its_command_listens():

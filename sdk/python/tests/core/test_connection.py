@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import socket
 
-from yr._core import connection, control, wire
+from yr._core.protocol import control, wire
+from yr._core.transport import connection
 
 
 class Overtaken(socket.socket):

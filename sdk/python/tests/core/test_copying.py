@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from yr._core import copying
-from yr._core.memory import Mapping
+from yr._base.pickling import copying
+from yr._core.shared_memory.memory import Mapping
 
 SOURCE = memoryview(os.urandom((8 << 20) + 3))
 

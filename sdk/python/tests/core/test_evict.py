@@ -7,10 +7,12 @@ import os
 import threading
 
 import pytest
-from yr._core import serialization, shm, wire
-from yr._core.references import AWAY, Ending, Objects
-from yr._core.serialization import Serialized
-from yr._core.wire import Failure, Place
+from yr._core.encoding import serialization
+from yr._core.encoding.serialization import Serialized
+from yr._core.process.references import AWAY, Ending, Objects
+from yr._core.protocol import wire
+from yr._core.protocol.wire import Failure, Place
+from yr._core.shared_memory import shm
 from yr.exception import YRRuntimeError
 
 FOREIGN = [b"foreign00%011x" % k for k in range(10)]

@@ -6,8 +6,8 @@ import random
 import pytest
 import yr
 from yr import tasks, testing
-from yr._tasks import fingerprint, histories
-from yr._tasks.journal import Record
+from yr._workloads.tasks.data import fingerprint, histories
+from yr._workloads.tasks.data.journal import Record
 
 
 @dataclasses.dataclass

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from yr._core import wire
-from yr._core.incoming import Incoming
+from yr._core.protocol import wire
+from yr._core.transport.incoming import Incoming
 
 
 @pytest.mark.parametrize("deadline", [False, True])

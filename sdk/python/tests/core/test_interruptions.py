@@ -10,8 +10,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from yr._core import wire
-from yr._core.runtime import Code
+from yr._core.protocol import wire
+from yr._core.services.runtime import Code
 
 CODE = Code(b"c" * 20, "m.f", b"blob")
 LARGE = bytes(2 << 20)

@@ -11,8 +11,8 @@ import random
 import uuid
 
 import pytest
-from yr._tasks import fingerprint
-from yr._tasks.journal import FAILED, SUCCEEDED, Journal, Record
+from yr._workloads.tasks.data import fingerprint
+from yr._workloads.tasks.data.journal import FAILED, SUCCEEDED, Journal, Record
 
 
 @dataclasses.dataclass

@@ -7,9 +7,9 @@ import random
 
 import pytest
 import vectors
-from yr._core import control, keyframes, wire
-from yr._core.keyframes import Write
-from yr._core.wire import Failure, FrameError, Place
+from yr._core.protocol import control, keyframes, wire
+from yr._core.protocol.keyframes import Write
+from yr._core.protocol.wire import Failure, FrameError, Place
 
 ROWS = json.loads((vectors.FILES / "keys.json").read_text())
 NOBODY = bytes(20)

@@ -9,11 +9,15 @@ import pickle
 import threading
 
 import pytest
-from yr._core import connection, control, memory, references, serialization, shm, wire
-from yr._core.memfd import memfd
-from yr._core.runtime import Code
-from yr._core.serialization import Serialized
-from yr._core.wire import Failure, Place
+from yr._core.encoding import serialization
+from yr._core.encoding.serialization import Serialized
+from yr._core.process import references
+from yr._core.protocol import control, wire
+from yr._core.protocol.wire import Failure, Place
+from yr._core.services.runtime import Code
+from yr._core.shared_memory import memory, shm
+from yr._core.shared_memory.memfd import memfd
+from yr._core.transport import connection
 from yr.exception import YRRuntimeError
 from yr.object_ref import ObjectRef
 

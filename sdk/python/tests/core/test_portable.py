@@ -11,8 +11,8 @@ import random
 import pytest
 import values
 from yr import serialization as hooks
-from yr._core import portable, serialization
-from yr._core.serialization import decode, decode_args, encode_portable, encode_portable_args
+from yr._core.encoding import portable, serialization
+from yr._core.encoding.serialization import decode, decode_args, encode_portable, encode_portable_args
 from yr.fnruntime import write_to_cbuffer
 from yr.object_ref import ObjectRef
 

@@ -4,7 +4,7 @@ import json
 import sys
 
 import pytest
-from yr._release.loader import Loader
+from yr._workloads.releases.loader import Loader
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import random
 import pytest
 import yr
 from yr import tasks
-from yr._tasks import sequencer
+from yr._workloads.tasks.steps import sequencer
 from yr.testing import Simulator
 
 PROGRAMS = int(os.environ.get("YR_PROGRAMS", "24"))

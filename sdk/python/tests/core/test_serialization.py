@@ -14,8 +14,8 @@ import threading
 import typing
 
 import pytest
-from yr._core import serialization
-from yr._core.serialization import Serialized, decode, encode
+from yr._core.encoding import serialization
+from yr._core.encoding.serialization import Serialized, decode, encode
 
 VALUES = [
     None, True, 0, -1, 1 << 200, 1.5, float("inf"), "", "é\ud7ff", b"in a list", [], [1, [2, b"x"]], {},

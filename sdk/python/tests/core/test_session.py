@@ -12,9 +12,12 @@ import threading
 import time
 
 import pytest
-from yr._core import runtime as core, serialization, session as session_module, wire
-from yr._core.runtime import Code
-from yr._core.wire import Failure
+from yr._core.encoding import serialization
+from yr._core.protocol import wire
+from yr._core.protocol.wire import Failure
+from yr._core.services import runtime as core
+from yr._core.services.runtime import Code
+from yr._core.transport import session as session_module
 from yr.exception import YRRuntimeError, YRTimeoutError
 
 CODE = Code(b"c" * 20, "m.f", b"blob")
@@ -251,7 +254,7 @@ def test_a_refused_session_says_why(agent, connect):
 
 
 def test_nobody_listens(agent, tmp_path):
-    from yr._core.runtime import Runtime
+    from yr._core.services.runtime import Runtime
 
     with pytest.raises(ValueError, match=r"4002.*nothing.sock"):
         Runtime.connect(str(tmp_path / "nothing.sock"))

@@ -3,7 +3,7 @@
 import random
 import time
 
-from yr._tasks import fingerprint
+from yr._workloads.tasks.data import fingerprint
 
 
 def test_both_ways_give_the_same_digests():

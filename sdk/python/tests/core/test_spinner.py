@@ -3,7 +3,7 @@
 import socket
 
 import pytest
-from yr._core import spinner
+from yr._core.transport import spinner
 
 
 @pytest.fixture

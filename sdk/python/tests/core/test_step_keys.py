@@ -10,7 +10,8 @@ import sqlalchemy
 import yr
 import yr.testing
 from yr import tasks
-from yr._tasks import calls, fingerprint
+from yr._workloads.tasks.data import fingerprint
+from yr._workloads.tasks.steps import calls
 
 DAY = 86400
 FORMS = {

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.skipif(sys.version_info < (3, 11), reason="the names of
 
 def steps():
     """Yield (file, first line, last line) of every step: from its mark to an empty line, another remark or its end."""
-    for path in sorted([*ROOT.glob("_core/*.py"), *ROOT.glob("_worker/*.py")]):
+    for path in sorted(path for layer in ("_base", "_core", "_worker") for path in (ROOT / layer).rglob("*.py")):
         lines = path.read_text().splitlines()
         for number, line in enumerate(lines, 1):
             if not line.strip().startswith(MARK):

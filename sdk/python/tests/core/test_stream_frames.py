@@ -9,8 +9,8 @@ import json
 
 import pytest
 import vectors
-from yr._core import stream_frames as frames, wire
-from yr._core.wire import FrameError, Place
+from yr._core.protocol import stream_frames as frames, wire
+from yr._core.protocol.wire import FrameError, Place
 
 FILE = vectors.FILES / "streams.json"
 PLACE = Place(3, 9, 64, 100_000_000)

@@ -1,29 +1,29 @@
-"""The linter of the layers of yr._tasks, and the limits of its layer `interpreter`."""
+"""The layer `interpreter` of tasks, and its limits."""
 
-import runpy
+import ast
 import types
 from pathlib import Path
 
 import pytest
-from yr._tasks import interpreter
-from yr._tasks.interpreter import blocked
+from yr._workloads.tasks import interpreter
+from yr._workloads.tasks.interpreter import blocked
+
+# Outside of the layer `interpreter`, no code uses a private attribute of something with one of these names.
+OPAQUE = {"attempt", "asyncio", "futures", "handle", "loop", "thread", "threading", "timer"}
 
 
-@pytest.mark.parametrize(
-    ("files", "expected"),
-    [
-        ({"journal": "if TYPE_CHECKING:\n from .attempt import Attempt"}, "journal.py imports attempt"),
-        ({"steps": "def f():\n import yr._tasks.worker"}, "steps.py imports worker"),
-        ({"steps": "from . import undo", "undo": "from yr._tasks import steps"}, "a cycle"),
-        ({"steps": "self._loop._ready"}, "steps.py:1 uses the private name _ready"),
-        ({"new": ""}, "new.py is in no layer"),
-    ],
-)
-def test_the_linter_finds_a_violation(tmp_path, files, expected):
-    for name, source in files.items():
-        (tmp_path / f"{name}.py").write_text(source)
-    (found,) = runpy.run_path(str(Path(__file__).parents[4] / "scripts/task_layers.py"))["problems"](tmp_path)
-    assert found.startswith(expected)
+def private_uses(path):
+    return [
+        ast.unparse(node)
+        for node in ast.walk(ast.parse(path.read_text()))
+        if isinstance(node, ast.Attribute) and node.attr.startswith("_") and not node.attr.startswith("__")
+        if ast.unparse(node.value).rpartition(".")[2].lstrip("_") in OPAQUE
+    ]
+
+
+def test_only_the_interpreter_uses_private_names_of_asyncio_and_threads():
+    layer = Path(interpreter.__file__).parent
+    assert {path.parent for path in layer.parent.rglob("*.py") if private_uses(path)} == {layer}
 
 
 def test_an_untested_python_is_accepted_only_if_its_waits_are_recognized(monkeypatch):

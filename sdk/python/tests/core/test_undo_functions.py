@@ -5,7 +5,7 @@ import functools
 
 import pytest
 import yr
-from yr._tasks.references import refers_to
+from yr._workloads.tasks.data.references import refers_to
 from yr.tasks import UNKNOWN as NO_ANSWER
 
 Status = enum.Enum("Status", "UNKNOWN PAID")

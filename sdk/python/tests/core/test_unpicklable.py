@@ -5,8 +5,8 @@ from __future__ import annotations
 import threading
 
 import pytest
-from yr import _code
-from yr._core import serialization
+from yr._core.encoding import serialization
+from yr._programs import code as _code
 
 numbers = (n for n in range(3))
 

@@ -1,8 +1,8 @@
 """Which versions of uvicorn a web application may bring."""
 
 import pytest
-from yr._service import web
-from yr._service.failure import Failure
+from yr._workloads.services import web
+from yr._workloads.services.failure import Failure
 
 
 def test_an_old_uvicorn_is_refused_with_the_least_version() -> None:

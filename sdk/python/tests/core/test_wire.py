@@ -7,8 +7,8 @@ import random
 
 import pytest
 import vectors
-from yr._core import control, wire
-from yr._core.wire import Call, Failure, FrameError, Place, Task
+from yr._core.protocol import control, wire
+from yr._core.protocol.wire import Call, Failure, FrameError, Place, Task
 
 # Written out by hand from the tables of pkg/wire/PROTOCOL.md.
 BY_HAND = {

@@ -11,8 +11,9 @@ import threading
 
 import cloudpickle
 import pytest
-from yr._core import control, serialization, wire
-from yr._core.wire import Failure, Task
+from yr._core.encoding import serialization
+from yr._core.protocol import control, wire
+from yr._core.protocol.wire import Failure, Task
 from yr.exception import remote_error
 
 cloudpickle.register_pickle_by_value(sys.modules[__name__])  # the worker cannot import this module
@@ -224,7 +225,7 @@ def test_a_failing_initializer_fails_the_call(worker):
 
 
 def _get_from_agent(id):
-    from yr._core import runtime
+    from yr._core.services import runtime
     from yr.object_ref import _restore
 
     return runtime.current().get([_restore(id.encode())], 10)[0]
@@ -264,7 +265,7 @@ def test_a_thread_of_a_task_that_waits_counts_too(worker, agent):
 
 def test_a_wait_that_is_over_already_says_nothing(worker):
     def own():
-        from yr._core import runtime
+        from yr._core.services import runtime
 
         current = runtime.current()
         return current.get([current.put(5)], 10)[0]

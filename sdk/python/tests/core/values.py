@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[4]
 FILE = ROOT / "testdata" / "values" / "portable.json"
 sys.path.insert(0, str(ROOT / "sdk" / "python"))
 
-from yr._core import serialization  # noqa: E402
+from yr._core.encoding import serialization  # noqa: E402
 from yr.object_ref import ObjectRef  # noqa: E402
 
 ID = b"01234567890000000001"

@@ -14,8 +14,8 @@ ROOT = Path(__file__).resolve().parents[4]
 FILES = ROOT / "testdata" / "wire"
 sys.path.insert(0, str(ROOT / "sdk" / "python"))
 
-from yr._core import control, wire  # noqa: E402
-from yr._core.wire import Call, Failure, Place, Task  # noqa: E402
+from yr._core.protocol import control, wire  # noqa: E402
+from yr._core.protocol.wire import Call, Failure, Place, Task  # noqa: E402
 
 A, B, C = b"01234567890000000001", b"01234567890000000002", b"vutsrqponfffffffffff"
 BIG = 0xFFFFFFFFFFFFFFFF

@@ -7,7 +7,7 @@ import os
 import threading
 
 import pytest
-from yr._core.keys import Keys
+from yr._core.services.keys import Keys
 from yr.datasystem import KVClient, ObjectClient
 
 

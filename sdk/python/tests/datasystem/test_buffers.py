@@ -7,7 +7,7 @@ import pickle
 
 import pytest
 from node import TEMPORARY, Node
-from yr._core import control
+from yr._core.protocol import control
 from yr.datasystem import KVClient, ObjectClient
 from yr.datasystem.util import Context
 

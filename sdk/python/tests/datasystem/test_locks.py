@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from node import pause, until
-from yr._core.keys import COMMUNICATION
+from yr._core.services.keys import COMMUNICATION
 from yr.datasystem import AsyncKVClient, KVClient, LockLostError, LockTimeoutError
 from yr.datasystem.lib import locks
 

@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import yr
 from node import Node
-from yr import _edition
-from yr._core.keys import COMMUNICATION
+from yr._base import edition as _edition
+from yr._core.services.keys import COMMUNICATION
 from yr.datasystem import AsyncKVClient, KeyLostError, KVClient, OutcomeUnknownError, WriteMode
 
 PROMISES = [WriteMode.CACHE, WriteMode.REPLICATED, WriteMode.DURABLE]

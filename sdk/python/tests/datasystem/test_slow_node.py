@@ -8,7 +8,7 @@ import time
 import pytest
 import yr
 from node import pause
-from yr._core import keys
+from yr._core.services import keys
 from yr.datasystem import KVClient
 
 STALLED_REPLICA_SECONDS = 7.5  # then a primary continues without its replica

@@ -13,7 +13,7 @@ from unittest import TestCase, mock
 import fsspec
 import pytest
 from node import run, until
-from yr._core.keys import Keys
+from yr._core.services.keys import Keys
 from yr.adapters import _files, _leases
 from yr.adapters.fsspec import YrFileSystem
 from yr.datasystem import KVClient

@@ -155,7 +155,7 @@ def test_a_crash_does_not_lose_results_that_wait_for_a_batch(tmp_path):
     @ray.remote
     class Crasher:
         def __init__(self):
-            from yr._core.current import current
+            from yr._core.process.current import current
 
             self.unsent = current().session.out
 

@@ -5,8 +5,8 @@ from datetime import timedelta
 
 import pytest
 import yr
-from yr import _options
-from yr._core.current import current
+from yr._core.process.current import current
+from yr._programs import options as _options
 
 
 def given():

@@ -8,7 +8,8 @@ import cloudpickle
 import pytest
 import yr
 from node import until
-from yr import _edition, edition
+from yr import edition
+from yr._base import edition as _edition
 from yr.object_ref import DefaultTimeout
 
 cloudpickle.register_pickle_by_value(sys.modules[__name__])  # Otherwise each worker would import pytest.

@@ -8,8 +8,8 @@ import weakref
 import pytest
 import yr
 from node import until
-from yr._core import wire
-from yr._core.current import require
+from yr._core.process.current import require
+from yr._core.protocol import wire
 from yr.futures import Executor
 
 pytestmark = pytest.mark.usefixtures("connected")

@@ -4,7 +4,9 @@ from typing import Any
 
 import pytest
 import yr
-from yr._core import current, ids, target_numbers
+from yr._core.process import current
+from yr._core.protocol import ids
+from yr._core.services import target_numbers
 
 TIMEOUT = 60
 

@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import yr
-from yr._core.current import current
+from yr._core.process.current import current
 
 from .test_spill import TIMEOUT, node  # noqa: F401 (a fixture)
 

@@ -6,7 +6,8 @@ import time
 
 import pytest
 import yr
-from yr._core import current, function_table
+from yr._core.process import current
+from yr._core.services import function_table
 
 TIMEOUT = 60  # seconds
 

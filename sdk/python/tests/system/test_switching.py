@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yr
-from yr._core.switching import Lock, RLock
+from yr._base.switching import Lock, RLock
 
 ROUNDS = 1500 if sys.version_info < (3, 11) else 100  # the older ones switch in more places
 

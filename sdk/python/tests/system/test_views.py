@@ -9,7 +9,7 @@ import time
 
 import pytest
 import yr
-from yr._core import views
+from yr._core.shared_memory import views
 from yr.datasystem import KVClient
 
 np = pytest.importorskip("numpy")

@@ -7,7 +7,7 @@ import os
 
 import pytest
 import yr
-from yr._core import values
+from yr._core.services import values
 from yr.log import get_logger
 
 pytestmark = pytest.mark.usefixtures("connected")

@@ -148,7 +148,7 @@ class YrTarget:
         Deadlines are on the wire but not in the public interface of functions, so this speaks to the runtime below it.
         """
         import yr
-        from yr._core import runtime as core
+        from yr._core import runtime as core  # type: ignore[attr-defined]  # releases run this file too
 
         proxy = yr.invoke(invoke_options=yr.InvokeOptions(cpu=1000, memory=128))(body)
         yr.get(proxy.invoke())

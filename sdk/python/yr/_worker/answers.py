@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from yr._core import portable, serialization, wire
-from yr._core.runtime import Runtime
-from yr._core.wire import Place
+from yr._core.encoding import portable, serialization
+from yr._core.protocol import wire
+from yr._core.protocol.wire import Place
+from yr._core.services.runtime import Runtime
 from yr.exception import describe_user_exception, pack_user_exception
 
 _PORTABLE = bytes((serialization.PORTABLE,))
@@ -18,7 +19,7 @@ _PORTABLE = bytes((serialization.PORTABLE,))
 def _handles(found: Any) -> Any:
     """What makes handles of instances is loaded when the first one comes from another language."""
     if isinstance(found, dict) and "instanceID" in found:
-        from yr import _foreign
+        from yr._programs import foreign as _foreign
 
         return _foreign._handle_from_map(found)
     return found

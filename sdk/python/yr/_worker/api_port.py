@@ -8,7 +8,7 @@ import socket
 import socketserver
 import threading
 
-from yr._core.http import Connection
+from yr._core.transport.http import Connection
 
 
 def listen() -> str:

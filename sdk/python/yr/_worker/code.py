@@ -8,12 +8,14 @@ import pickle
 import sys
 from typing import Any, Callable
 
-from yr import _code, _python_version
-from yr._code import adopt
-from yr._core import control, serialization
-from yr._core.code import Code
-from yr._core.runtime import Runtime
-from yr._core.wire import Place
+from yr._base import python_version as _python_version
+from yr._core.encoding import serialization
+from yr._core.encoding.code import Code
+from yr._core.protocol import control
+from yr._core.protocol.wire import Place
+from yr._core.services.runtime import Runtime
+from yr._programs import code as _code
+from yr._programs.code import adopt
 
 from .program import differences
 

@@ -19,7 +19,7 @@ def main() -> NoReturn:
             code = os.waitstatus_to_exitcode(status)
             os._exit(code if code >= 0 else _SIGNALED - code)
     sys.path[:] = [path for path in sys.path if path]
-    from yr._core import session
+    from yr._core.transport import session
     from yr._worker.main import run
 
     session.GONE_SECONDS = session.RESUME_SECONDS  # nobody listens on a container's socket while the daemon restarts

@@ -14,10 +14,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from yr._core import wire
-from yr._core.runtime import Runtime
-from yr._core.session import Session
-from yr._core.switching import SWITCHES_ANYWHERE, RLock
+from yr._base.switching import SWITCHES_ANYWHERE, RLock
+from yr._core.protocol import wire
+from yr._core.services.runtime import Runtime
+from yr._core.transport.session import Session
 
 from .tasks import Tasks
 from .unsent import UnsentResults

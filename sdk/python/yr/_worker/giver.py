@@ -11,15 +11,31 @@ from collections import deque
 from collections.abc import AsyncIterator, Iterator
 from typing import TYPE_CHECKING, Any
 
-from yr._core import wire
-from yr._core.execution import resume
-from yr._core.items import LOST, WINDOW, WINDOW_BYTES
+from yr._core.protocol import wire
+from yr._core.services.execution import resume
+from yr._core.services.items import LOST, WINDOW, WINDOW_BYTES
 from yr.exception import YRRuntimeError
 
 from .answers import encoder
 
 if TYPE_CHECKING:
-    from .tasks import Tasks
+    from collections.abc import Callable
+    from typing import Protocol
+
+    from yr._core.services.runtime import Runtime
+
+    class Owner(Protocol):
+        """What a giver needs of the worker's tasks."""
+
+        runtime: Runtime
+        yield_value: Callable[[float], Any] | None
+
+        def carry(self, data: Any, most: int) -> tuple[Any, ...]:
+            """Return a value as bytes or as a place, and the references inside."""
+
+        def keep(self, frame: bytes, place: wire.Place | None = None) -> None:
+            """Remember a frame for an agent that was restarted."""
+
 
 INLINE_MAX = 4 << 10  # bytes of an item inside its message: those not taken must fit into what is said again
 _FOREVER = float("inf")
@@ -32,7 +48,7 @@ class Unsendable(Exception):
 class Giver:
     """The items of one task."""
 
-    def __init__(self, tasks: Tasks, task: tuple) -> None:
+    def __init__(self, tasks: Owner, task: tuple) -> None:
         self._tasks = tasks
         self._session = tasks.runtime.session
         self._delivery, self._id = task[:2]

@@ -6,7 +6,7 @@ import asyncio
 import threading
 from typing import Any
 
-from yr._core.runtime import Runtime
+from yr._core.services.runtime import Runtime
 
 from .executor import new_event_loop
 from .loop import Loop, current_job

@@ -11,7 +11,7 @@ import select
 import threading
 from typing import Any
 
-from yr._core.runtime import Runtime
+from yr._core.services.runtime import Runtime
 
 from .executor import Pool
 from .tasks import Tasks

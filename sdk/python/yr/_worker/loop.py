@@ -9,8 +9,9 @@ import threading
 import weakref
 from typing import Any
 
-from yr._core import tracing, wire
-from yr._core.runtime import Runtime
+from yr._core.process import tracing
+from yr._core.protocol import wire
+from yr._core.services.runtime import Runtime
 
 from .executor import Beside, new_event_loop
 from .tasks import Tasks

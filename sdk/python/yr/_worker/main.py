@@ -15,13 +15,16 @@ import threading
 import time
 from typing import Any, Callable, NoReturn
 
-from yr import _code, _edition
-from yr._booleans import variable_is_on
-from yr._core import control, references, runtime as core, wire
-from yr._core.instances import RUNNING
-from yr._core.memfd import memfd
-from yr._core.runtime import Runtime
-from yr._core.session import Dismissed
+from yr._base import edition as _edition
+from yr._base.booleans import variable_is_on
+from yr._core.process import references
+from yr._core.protocol import control, wire
+from yr._core.services import runtime as core
+from yr._core.services.instances import RUNNING
+from yr._core.services.runtime import Runtime
+from yr._core.shared_memory.memfd import memfd
+from yr._core.transport.session import Dismissed
+from yr._programs import code as _code
 
 from . import program
 from .ending import THREAD_SECONDS, exit_now, flush_files, flush_stdio, leave
@@ -84,7 +87,7 @@ class Worker:
             if path and path not in sys.path:
                 sys.path.insert(0, path)
         if _code.in_release():
-            from yr import _release
+            from yr._programs import release as _release
 
             _release.prepare_worker(assignment["options"] or {})
         self.tasks = Tasks(self.runtime, assignment)

@@ -41,7 +41,7 @@ def _install(folder: str) -> None:
         if not found or any(path.startswith(found) and not _has(path, text) for path, text in own.values()):
             used.update(own)
     if used:
-        from yr._tasks.modules import Finder
+        from yr._base.modules import Finder
 
         sys.meta_path.insert(0, Finder(used))
 
@@ -69,7 +69,7 @@ def _here() -> str:
 
 def differences(assignment: dict[str, Any] | None, error: BaseException) -> str:
     """Name this node, and the packages whose versions may explain an error of an import or of unpickling."""
-    from yr._program.imports import versions
+    from yr._programs.shipping.imports import versions
 
     options = (assignment or {}).get("options") or {}
     program = json.loads(options.get("runtime_env") or "{}").get("program", {})

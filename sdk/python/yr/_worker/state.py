@@ -16,19 +16,25 @@ from typing import TYPE_CHECKING, Any, Callable
 
 import cloudpickle
 
-from yr import _code
-from yr._core import control
-from yr._core.code import Code
-from yr._core.durable import Unsaved
-from yr._core.references import nested
-from yr._core.runtime import Runtime
-from yr._core.serialization import reducer_override, stored
+from yr._core.encoding.code import Code
+from yr._core.encoding.serialization import reducer_override, stored
+from yr._core.process.references import nested
+from yr._core.protocol import control
+from yr._core.services.durable import Unsaved
+from yr._core.services.runtime import Runtime
+from yr._programs import code as _code
 from yr.object_ref import ObjectRef
 
 from .code import LoadError
 
 if TYPE_CHECKING:
-    from .tasks import Tasks
+    from typing import Protocol
+
+    class Owner(Protocol):
+        """What the state needs of the worker's tasks."""
+
+        instance: Any
+
 
 TTL = 30 * 24 * 3600  # seconds; the agent renews it as long as the instance lives
 RECOVERY_SECONDS = 60  # that reading the state of an instance may take which is restarted
@@ -37,7 +43,7 @@ RECOVERY_SECONDS = 60  # that reading the state of an instance may take which is
 class State:
     """The saved state of the instance of this worker."""
 
-    def __init__(self, runtime: Runtime, tasks: Tasks, assignment: dict) -> None:
+    def __init__(self, runtime: Runtime, tasks: Owner, assignment: dict) -> None:
         self._runtime = runtime
         self._tasks = tasks
         self._assignment = assignment
@@ -103,7 +109,7 @@ class State:
 
 def restore(id: str) -> Any:
     """Make an instance from a checkpoint: what a restored instance has for a constructor."""
-    from yr._core import runtime as core
+    from yr._core.services import runtime as core
 
     data = core.require().durable.read(f"checkpoint/{id}")
     if data is None:

@@ -10,13 +10,16 @@ import sys
 from collections import deque
 from typing import Any, Callable
 
-from yr import _code, log
-from yr._core import portable, serialization, tracing, wire
-from yr._core.execution import Mismatch, bound_method, spread
-from yr._core.runtime import Runtime, too_large
-from yr._core.serialization import HEAD_LEN, PLAIN_PICKLE, Serialized
-from yr._core.switching import RLock
-from yr._core.wire import Failure, Place
+from yr import log
+from yr._base.switching import RLock
+from yr._core.encoding import portable, serialization
+from yr._core.encoding.serialization import HEAD_LEN, PLAIN_PICKLE, Serialized
+from yr._core.process import tracing
+from yr._core.protocol import wire
+from yr._core.protocol.wire import Failure, Place
+from yr._core.services.execution import Mismatch, bound_method, spread
+from yr._core.services.runtime import Runtime, too_large
+from yr._programs import code as _code
 from yr.exception import YRError, YRValueError
 from yr.generator import _End as End
 
@@ -406,7 +409,7 @@ class Tasks:
             self.runtime.catch_up()  # sends the results of earlier calls
             exit_now(e.code if isinstance(e.code, int) else 1)
         if "django.db" in sys.modules:
-            from yr import _django
+            from yr._base import django as _django
 
             _django.close_lost_connections()
         if not self.reuse_after_error:

@@ -36,7 +36,15 @@ _MARK = _HEADER.pack(0)  # the empty message
 
 # Libraries that user code is likely to import, loaded while nothing is asked for:
 # the first worker does not wait for them, the later ones have them.
-_PRELOAD = ("yr._worker.loop", "msgpack", "yr._service.host", "yr.apis", "yr._core.streams", "yr.ray", "numpy")
+_PRELOAD = (
+    "yr._worker.loop",
+    "msgpack",
+    "yr._workloads.services.host",
+    "yr.apis",
+    "yr._core.services.streams",
+    "yr.ray",
+    "numpy",
+)
 _IDLE_BEFORE_PRELOAD_MS = 50
 _LONE_ORDERS = 3  # after so many in a row, another one is likely
 _SAMPLES = 2  # workers whose written pages are compared

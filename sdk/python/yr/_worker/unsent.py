@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import time
 
-from yr._core import wire
-from yr._core.session import Session
+from yr._core.protocol import wire
+from yr._core.transport.session import Session
 
 # Positions on the page; see pkg/wire/PROTOCOL.md.
 _DAEMON_READS, _END_WORD, _START, _LIMIT = 32, 3, 64, 4096

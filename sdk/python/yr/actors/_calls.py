@@ -13,7 +13,8 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
-from yr import _edition, _idempotency, _release, _units
+from yr._base import edition as _edition, idempotency as _idempotency, units as _units
+from yr._programs import release as _release
 
 from . import _encoding, _hints, _node
 from ._dump import Note, gather
@@ -241,7 +242,7 @@ class Call:
 
 def _as_step(name: str, shown: tuple[str, _encoding.Payload | None], key: str | None, send: Callable[..., Any]) -> Any:
     """Send a request. In a task it is a step, whose idempotency key prevents duplicates."""
-    if "yr._tasks.attempt" not in sys.modules:
+    if "yr._workloads.tasks.steps.attempt" not in sys.modules:
         return send(key)[0]
     return _tasks_module().as_step(name, shown, key, send)
 

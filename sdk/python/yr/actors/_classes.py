@@ -12,10 +12,19 @@ from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 
-from yr import _code, _job, _needs, _options, _release, _runtime_env, _settings, _units
-from yr._booleans import variable_is_on
-from yr._core.code import Code
-from yr._tasks import variables
+from yr._base import units as _units
+from yr._base.booleans import variable_is_on
+from yr._core.encoding.code import Code
+from yr._programs import (
+    code as _code,
+    job as _job,
+    options as _options,
+    release as _release,
+    runtime_env as _runtime_env,
+    settings as _settings,
+)
+from yr._workloads import needs as _needs
+from yr._workloads.tasks.steps import variables
 from yr.config import Config
 
 from . import _encoding, _hints, _node

@@ -17,7 +17,7 @@ import math
 import uuid
 from typing import Any, Union
 
-from yr import _records
+from yr._base import records as _records
 
 from . import _hints
 

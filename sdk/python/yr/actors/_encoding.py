@@ -10,7 +10,7 @@ import functools
 import json
 from typing import Any, NamedTuple
 
-from yr import _records
+from yr._base import records as _records
 
 from . import _hints
 from ._dump import Dump, Note

@@ -14,7 +14,7 @@ import uuid
 import weakref
 from typing import Any, Union
 
-from yr._records import is_model, is_record
+from yr._base.records import is_model, is_record
 
 UNIONS = (Union, getattr(types, "UnionType", Union))
 NONE = type(None)

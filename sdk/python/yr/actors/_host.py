@@ -9,7 +9,14 @@ import traceback
 from collections.abc import Sequence
 from typing import Any
 
-from yr import _django, _idempotency, _python_version, _records, _release, worker
+from yr import worker
+from yr._base import (
+    django as _django,
+    idempotency as _idempotency,
+    python_version as _python_version,
+    records as _records,
+)
+from yr._programs import release as _release
 
 from . import _calls, _encoding, _hints, _node, _threads
 from ._classes import methods, state_of

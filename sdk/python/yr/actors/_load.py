@@ -13,7 +13,7 @@ from collections.abc import Collection
 from contextvars import ContextVar
 from typing import Any, Union
 
-from yr import _records
+from yr._base import records as _records
 
 from . import _hints
 from ._dump import FACTORIES, Dump, Note

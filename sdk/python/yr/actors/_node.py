@@ -12,9 +12,10 @@ from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
-from yr import _release
-from yr._core import http, tracing
-from yr._core.runtime import Runtime
+from yr._core.process import tracing
+from yr._core.services.runtime import Runtime
+from yr._core.transport import http
+from yr._programs import release as _release
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
 

@@ -6,7 +6,7 @@ import functools
 import inspect
 from typing import Any, Callable
 
-from yr._core import deferred
+from yr._base import deferred
 
 
 class Parameters:

@@ -12,9 +12,9 @@ from typing import Any, Callable
 
 import msgpack
 
-from yr._core.durable import Unsaved
-from yr._tasks import fingerprint
-from yr._tasks.shapes import Shapes
+from yr._core.services.durable import Unsaved
+from yr._workloads.tasks.data import fingerprint
+from yr._workloads.tasks.data.shapes import Shapes
 
 from . import _node
 

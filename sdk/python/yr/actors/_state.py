@@ -9,7 +9,7 @@ import inspect
 import json
 from typing import Any
 
-from yr import _records
+from yr._base import records as _records
 
 from . import _encoding
 from ._classes import Actor, first_state

@@ -8,9 +8,10 @@ from typing import Any, Callable
 
 import msgpack
 
-from yr._core import tracing
-from yr._tasks import branches, calls, client, steps
-from yr._tasks.task import Task
+from yr._core.process import tracing
+from yr._workloads.tasks.data import client
+from yr._workloads.tasks.handles.task import Task
+from yr._workloads.tasks.steps import branches, calls, steps
 
 from ._encoding import Payload
 from ._node import COMMUNICATION, ActorError

@@ -12,8 +12,8 @@ from contextvars import ContextVar
 from multiprocessing.pool import ThreadPool
 from typing import Any, Callable
 
-from yr import _idempotency, _records
-from yr._tasks import interpreter
+from yr._base import idempotency as _idempotency, records as _records
+from yr._workloads.tasks import interpreter
 
 from ._calls import RunningCall, running_call
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from typing import Any, Callable
 
-from yr._core.copying import address_of
+from yr._base.pickling.copying import address_of
 from yr.datasystem.kv_client import ExistenceOpt
 from yr.datasystem.object_client import WriteMode
 

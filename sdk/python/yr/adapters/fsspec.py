@@ -18,7 +18,7 @@ from fsspec.core import get_compression
 from fsspec.spec import AbstractBufferedFile
 from fsspec.utils import stringify_path
 
-from yr import _edition
+from yr._base import edition as _edition
 
 from ._files import ABANDONED_SECONDS, DIRECTORY, FILE, MAIN_STREAM, PART_BYTES, Entry, Files, StreamWriter, normalize
 from ._leases import Lease

@@ -6,7 +6,7 @@ import os
 import sys
 from typing import NoReturn
 
-from yr._temporary import find_program
+from yr._programs.temporary import find_program
 
 __all__ = ["main"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from yr._core import serialization
+from yr._core.encoding import serialization
 
 __all__ = ["NO_LIMIT", "Metadata"]
 

@@ -16,8 +16,8 @@ import warnings
 from enum import Enum
 from typing import Any, Callable, NamedTuple
 
-from yr import _edition
-from yr._core.keyframes import SECOND_HOLDER
+from yr._base import edition as _edition
+from yr._core.protocol.keyframes import SECOND_HOLDER
 from yr.datasystem.errors import error_of
 from yr.datasystem.lib import libds_client_py as ds
 from yr.datasystem.lock import Lock

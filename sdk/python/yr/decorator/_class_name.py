@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from types import CodeType
 from typing import Any, ClassVar, Protocol
 
-from yr._core import deferred
+from yr._base import deferred
 
 _SUPER = "__yr_super__"  # what methods that say ``super(Name, self)`` call in its place
 _PARTS = ("__func__", "__wrapped__", "func", "fget", "fset", "fdel")  # where members of a class keep their functions

@@ -5,10 +5,10 @@ from __future__ import annotations
 import weakref
 from typing import Any
 
-from yr import _edition
-from yr._booleans import variable_is_on
-from yr._core.runtime import Runtime
-from yr._edition import Rule
+from yr._base import edition as _edition
+from yr._base.booleans import variable_is_on
+from yr._base.edition import Rule
+from yr._core.services.runtime import Runtime
 from yr.object_ref import ObjectRef
 
 # With these options, an instance can be reached or is owned without a handle.

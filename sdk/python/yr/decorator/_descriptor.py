@@ -11,8 +11,8 @@ import inspect
 import json
 from typing import Any
 
-from yr import _code
-from yr._signature import Arguments, of
+from yr._base.signature import Arguments, of
+from yr._programs import code as _code
 from yr.decorator.function_proxy import check_return_nums
 
 RETURN_NUMS = "__yr_return_nums__"  # put on a method by @yr.method

@@ -6,10 +6,10 @@ import copy
 from dataclasses import fields
 from typing import Any, Literal
 
-from yr import _edition
-from yr._booleans import variable_is_on
-from yr._core.warn import no_effect, warn
-from yr._edition import Rule
+from yr._base import edition as _edition
+from yr._base.booleans import variable_is_on
+from yr._base.edition import Rule
+from yr._base.warn import no_effect, warn
 from yr.config import InvokeOptions
 
 Kind = Literal["function", "class"]

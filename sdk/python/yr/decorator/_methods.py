@@ -4,17 +4,29 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Literal, NoReturn, overload
 
-from yr import _call_options, _options
-from yr._core import runtime as core
-from yr._core.wire import MAX_METHOD, TAG_GROUP, TAG_MAX_ATTEMPTS, TAG_RETRY_ITEMS, U32
+from yr._core.protocol.wire import MAX_METHOD, TAG_GROUP, TAG_MAX_ATTEMPTS, TAG_RETRY_ITEMS, U32
+from yr._core.services import runtime as core
+from yr._programs import call_options as _call_options, options as _options
 from yr.config import InvokeOptions
 from yr.decorator import _keywords
 from yr.decorator._descriptor import CONCURRENCY_GROUP, RETURN_NUMS, Method
 from yr.decorator.function_proxy import _checked_options, check_return_nums
 
 if TYPE_CHECKING:
+    from typing import Protocol
+
+    from yr.decorator._descriptor import ClassDescriptor
     from yr.decorator._typed import ManyResultsDecorator, MethodDecorator
-    from yr.decorator.instance_proxy import InstanceProxy
+
+    class _Handle(Protocol):
+        """What a method needs of its instance's handle."""
+
+        _descriptor: ClassDescriptor
+        _runtime: core.Runtime | None
+        _target: int
+        _active: bool
+
+        def _bind(self) -> core.Runtime: ...
 
 
 class MethodProxy:
@@ -22,7 +34,7 @@ class MethodProxy:
 
     _tail: dict[int, Any] | None = None  # what with_options has chosen, as fields of a CALL
 
-    def __init__(self, handle: InstanceProxy, method: Method, direct: bool = False) -> None:
+    def __init__(self, handle: _Handle, method: Method, direct: bool = False) -> None:
         self._handle = handle
         self._method = method
         self._name = method.name.encode()

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from yr import _checkpoints
+from yr._programs import checkpoints as _checkpoints
 
 if TYPE_CHECKING:
-    from yr._checkpoints import SnapstartInfo
+    from yr._programs.checkpoints import SnapstartInfo
     from yr.decorator._descriptor import ClassDescriptor
 
 

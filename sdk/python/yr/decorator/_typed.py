@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
     from typing_extensions import Self
 
-    from yr._core.generics import P, T, T_co
+    from yr._base.generics import P, T, T_co
     from yr.config import InvokeOptions
     from yr.generator import ObjectRefGenerator
     from yr.object_ref import ObjectRef

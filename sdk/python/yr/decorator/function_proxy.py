@@ -20,14 +20,15 @@ import types
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, NoReturn, Protocol, overload
 
-from yr import _call_options, _code, _edition, _members, _options, _signature
-from yr._core import deferred, runtime as core
-from yr._core.code import Code
-from yr._core.generics import Generic, P, T, T_co
-from yr._core.runtime import Runtime
-from yr._core.wire import MAX_RETURNS
-from yr._edition import Rule
-from yr._reads import Reads
+from yr._base import deferred, edition as _edition, signature as _signature
+from yr._base.edition import Rule
+from yr._base.generics import Generic, P, T, T_co
+from yr._core.encoding.code import Code
+from yr._core.protocol.wire import MAX_RETURNS
+from yr._core.services import runtime as core
+from yr._core.services.runtime import Runtime
+from yr._programs import call_options as _call_options, code as _code, members as _members, options as _options
+from yr._programs.reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator import _keywords
 from yr.err_type import ErrorCode

@@ -24,14 +24,22 @@ import inspect
 import types
 from typing import TYPE_CHECKING, Any, NoReturn, overload
 
-from yr import _call_options, _checkpoints, _code, _edition, _members, _named, _signature, group
-from yr._core import runtime as core
-from yr._core.code import Code
-from yr._core.references import nested
-from yr._core.runtime import Runtime
-from yr._core.serialization import stored
-from yr._edition import Rule
-from yr._reads import Reads
+from yr import group
+from yr._base import edition as _edition, signature as _signature
+from yr._base.edition import Rule
+from yr._core.encoding.code import Code
+from yr._core.encoding.serialization import stored
+from yr._core.process.references import nested
+from yr._core.services import runtime as core
+from yr._core.services.runtime import Runtime
+from yr._programs import (
+    call_options as _call_options,
+    checkpoints as _checkpoints,
+    code as _code,
+    members as _members,
+    named as _named,
+)
+from yr._programs.reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator import _keywords
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
@@ -401,7 +409,7 @@ class InstanceCreator(ClassName):
         _keywords.warn_inherited(self._yr.user_class.__name__, self._yr.kept, options)
         group = options.function_group_options
         if self._yr.group_size and function_group_enabled(group, self._yr.group_size):
-            return _members.make(self, tuple(args or ()), self._yr.group_size, group)  # type: ignore[return-value]
+            return _members.make(self._yr, tuple(args or ()), self._yr.group_size, group)  # type: ignore[return-value]
         return self._yr.create(options, args, kwargs)
 
     def with_options(self, **changes: Any) -> _WithOptions:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from yr import log
-from yr._core import tracing
+from yr._core.process import tracing
 from yr.functionsdk import _service
 from yr.functionsdk.context import Context
 from yr.object_ref import ObjectRef

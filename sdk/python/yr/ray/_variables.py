@@ -10,7 +10,23 @@ from yr.ray import _strict
 from yr.worker import is_worker, variable_is_on
 
 if TYPE_CHECKING:
-    from yr.ray._session import Session
+    from typing import Any, Protocol
+
+    class Session(Protocol):
+        """What the variables depend on in a worker's session."""
+
+        @property
+        def runtime_env(self) -> dict[str, Any]:
+            """The inherited ``runtime_env``."""
+
+        @property
+        def resources(self) -> dict[str, float]:
+            """The worker's reserved resources."""
+
+        @property
+        def is_actor(self) -> bool:
+            """Whether the worker hosts an actor."""
+
 
 EXPAND = {"YR_WORKER_EXPAND_VARIABLES": "1"}
 _CHOSEN_THREADS = "RAY_YR_CHOSEN_THREADS"  # OMP_NUM_THREADS of the node or the runtime_env; empty if neither has it

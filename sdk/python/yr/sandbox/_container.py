@@ -13,7 +13,7 @@ from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from yr._core.http import Connection
+from yr._core.transport.http import Connection
 from yr.decorator.instance_proxy import instance
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime

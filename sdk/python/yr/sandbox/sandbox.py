@@ -11,9 +11,10 @@ import threading
 from enum import Enum
 from typing import Any, Callable
 
-from yr import _units, apis
-from yr._core.warn import no_effect
-from yr._options import NEVER_IDLE, check_containers, require_new_node
+from yr import apis
+from yr._base import units as _units
+from yr._base.warn import no_effect
+from yr._programs.options import NEVER_IDLE, check_containers, require_new_node
 from yr.checkpoint import restore_from_checkpoint
 from yr.config import InvokeOptions, PortForwarding
 from yr.err_type import ErrorCode

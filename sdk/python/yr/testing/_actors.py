@@ -15,9 +15,9 @@ from typing import Any
 
 import msgpack
 
-from yr import _idempotency
-from yr._core.backoff import exponential
-from yr._tasks import client
+from yr._base import idempotency as _idempotency
+from yr._base.backoff import exponential
+from yr._workloads.tasks.data import client
 from yr.actors import _calls, _classes, _host, _node, _threads
 from yr.actors._encoding import Encoded
 from yr.exception import YRError

@@ -11,11 +11,11 @@ import os
 from typing import TYPE_CHECKING, Any, Callable
 from urllib.parse import parse_qsl
 
-from yr import _edition
-from yr._core.backoff import exponential
-from yr._tasks import errors
-from yr._tasks.origin import Origin
-from yr._tasks.undo import NOT_UNDONE
+from yr._base import edition as _edition
+from yr._base.backoff import exponential
+from yr._workloads.tasks.data import errors
+from yr._workloads.tasks.handles.origin import Origin
+from yr._workloads.tasks.steps.undo import NOT_UNDONE
 from yr.exception import YRValueError
 
 from . import _forwarding
@@ -23,7 +23,14 @@ from ._scheduler import Scheduler
 from ._streams import Outputs
 
 if TYPE_CHECKING:
-    from ._worker import Execution
+    from typing import Protocol
+
+    class Execution(Protocol):
+        """What the controller needs of a running attempt."""
+
+        def stop(self, reason: str, /) -> None:
+            """Ask the attempt to stop."""
+
 
 _MAX_UNDO_FAILURES = 10
 _CONTROLLER_ONLY_FIELDS = ("began", "finished", "round", "event")  # fields of a step that no worker is sent

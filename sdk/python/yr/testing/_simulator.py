@@ -8,10 +8,12 @@ import math
 import time
 from typing import Any, Callable
 
-from yr._core.current import current
-from yr._tasks import attempt as attempts, client, errors, execution
-from yr._tasks.journal import RUNNING, Record
-from yr._tasks.run import Run
+from yr._core.services.runtime import current
+from yr._workloads.tasks.data import client, errors
+from yr._workloads.tasks.data.journal import RUNNING, Record
+from yr._workloads.tasks.handles.run import Run
+from yr._workloads.tasks.steps import attempt as attempts
+from yr._workloads.tasks.worker import execution
 from yr.actors import _node
 from yr.config import Config
 from yr.exception import YRTypeError, YRValueError

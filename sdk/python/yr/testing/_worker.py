@@ -10,19 +10,15 @@ import math
 import threading
 from typing import TYPE_CHECKING, Any, Callable, NoReturn
 
-from yr._tasks import (
-    attempt as attempts,
-    branches,
-    errors,
-    execution,
-    interpreter,
-    sequencer as sequencers,
-)
-from yr._tasks.attempt import RunningAttempt, Worker
-from yr._tasks.calls import Steps
-from yr._tasks.journal import STEP, Record
-from yr._tasks.protocol import Update
-from yr._tasks.sequencer import Sequencer
+from yr._workloads.tasks import interpreter
+from yr._workloads.tasks.data import errors
+from yr._workloads.tasks.data.journal import STEP, Record
+from yr._workloads.tasks.data.protocol import Update
+from yr._workloads.tasks.steps import attempt as attempts, branches, sequencer as sequencers
+from yr._workloads.tasks.steps.attempt import RunningAttempt, Worker
+from yr._workloads.tasks.steps.calls import Steps
+from yr._workloads.tasks.steps.sequencer import Sequencer
+from yr._workloads.tasks.worker import execution
 
 from ._controller import Controller, Invocation
 from ._scheduler import Activity, Scheduler

@@ -9,10 +9,10 @@ import mmap
 import sys
 from typing import TYPE_CHECKING, Any, Callable
 
-from yr._core import keyframes
-from yr._core.keyframes import Write
-from yr._core.memory import OWN_SLAB_FROM, Room
-from yr._core.wire import Place
+from yr._core.protocol import keyframes
+from yr._core.protocol.keyframes import Write
+from yr._core.protocol.wire import Place
+from yr._core.shared_memory.memory import OWN_SLAB_FROM, Room
 from yr.datasystem.errors import error_of
 
 from . import status

@@ -13,25 +13,26 @@ import time
 import weakref
 from typing import TYPE_CHECKING, Any
 
-from yr import _discovery, _login
-from yr._booleans import variable_is_on
-from yr._core.ending import at_exit
-from yr._core.keys import Keys
-from yr._core.runtime import Runtime, current, finish_leaving
-from yr._core.session import ROLE_DATA, SessionLost
-from yr._core.streams import Streams
-from yr._core.switching import RLock
-from yr._core.system import NO_NODE, RUNS_NODES
-from yr._core.warn import USE_TLS, no_effect
-from yr._core.wire import Place
-from yr._settings import DS_PORT_IN_CLUSTER, Address, _split_scheme, _tenant_of, check_address
+from yr._base import login as _login
+from yr._base.booleans import variable_is_on
+from yr._base.ending import at_exit
+from yr._base.switching import RLock
+from yr._base.system import NO_NODE, RUNS_NODES
+from yr._base.warn import USE_TLS, no_effect
+from yr._core.protocol.wire import Place
+from yr._core.services.keys import Keys
+from yr._core.services.runtime import Runtime, current, finish_leaving
+from yr._core.services.streams import Streams
+from yr._core.transport.session import ROLE_DATA, SessionLost
+from yr._programs import discovery as _discovery
+from yr._programs.settings import DS_PORT_IN_CLUSTER, Address, _split_scheme, _tenant_of, check_address
 from yr.exception import YRError, info_of
 
 from . import status
 from .status import Failed, Status, of_code
 
 if TYPE_CHECKING:
-    from yr._core.remote import Remote
+    from yr._core.transport.remote import Remote
 
 CONNECT_MS = 9000
 RESTART_SECONDS = 3.0  # a refused connection is tried again for so long: a daemon that restarts is back by then
@@ -210,7 +211,7 @@ class Connection:
         except _discovery.AnotherMachine as e:
             if isinstance(e, _discovery.NotAdmitted) and not token:
                 raise
-        from yr._core.remote import Remote  # it needs TLS, which takes time to import
+        from yr._core.transport.remote import Remote  # it needs TLS, which takes time to import
 
         return Remote(
             server.host,
@@ -269,7 +270,7 @@ class Connection:
 
 def _other_nodes(runtime: Runtime) -> list[str]:
     """Return the addresses of some other ready nodes, in random order so that the clients of a lost node spread out."""
-    from yr._core import http
+    from yr._core.transport import http
 
     try:
         nodes = http.items(runtime.session.path, "/yr/v1/nodes", RESTART_SECONDS)

@@ -10,8 +10,8 @@ import os
 import time
 from typing import Any
 
-from yr import _edition
-from yr._core.keys import NO_PROMISES
+from yr._base import edition as _edition
+from yr._core.services.keys import NO_PROMISES
 from yr.datasystem.errors import OutcomeUnknownError, error_of
 
 from . import status

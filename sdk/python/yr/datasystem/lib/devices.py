@@ -7,7 +7,7 @@ from ctypes import byref
 from itertools import chain
 from typing import Any, Callable
 
-from yr._core import keyframes
+from yr._core.protocol import keyframes
 
 from . import native, status
 from .connection import CONNECT_MS, Options

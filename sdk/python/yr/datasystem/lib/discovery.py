@@ -9,7 +9,7 @@ import random
 import socket
 from typing import Any, NamedTuple
 
-from yr._settings import check_address
+from yr._programs.settings import check_address
 
 from . import status
 from .enums import ServiceAffinityPolicy

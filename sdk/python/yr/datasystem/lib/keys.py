@@ -5,10 +5,10 @@ from __future__ import annotations
 import uuid
 from typing import Any, Callable
 
-from yr._core import keyframes
-from yr._core.keys import KEY_EXISTS, KEY_LOST, NOT_FOUND, REASONS, UNAVAILABLE
-from yr._core.shm import STORE_FULL
-from yr._core.wire import Failure, Place
+from yr._core.protocol import keyframes
+from yr._core.protocol.wire import Failure, Place
+from yr._core.services.keys import KEY_EXISTS, KEY_LOST, NOT_FOUND, REASONS, UNAVAILABLE
+from yr._core.shared_memory.shm import STORE_FULL
 
 from . import status
 from .buffers import Draft, ReadOnlyBuffer, StateValueBuffer, value_view

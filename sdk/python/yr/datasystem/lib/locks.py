@@ -14,7 +14,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, Callable
 
-from yr._core.keys import DURABLE
+from yr._core.services.keys import DURABLE
 from yr.datasystem.errors import LockLostError, LockTimeoutError, error_of
 
 from . import status

@@ -17,8 +17,8 @@ from ctypes import byref, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8, 
 from pathlib import Path
 from typing import Any
 
-from yr._core.identity import token_of
-from yr._core.system import RUNS_NODES
+from yr._base.system import RUNS_NODES
+from yr._core.process.identity import token_of
 
 from . import status
 from .connection import Connection, program

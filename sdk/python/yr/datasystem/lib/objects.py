@@ -5,8 +5,8 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
-from yr._core import keyframes
-from yr._core.keyframes import Write
+from yr._core.protocol import keyframes
+from yr._core.protocol.keyframes import Write
 
 from . import status
 from .buffers import Buffer, Draft

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from yr._core.keys import COMMUNICATION, MAX_KEY, NO_PROMISES, TIMEOUT, Keys
-from yr._core.session import SessionLost
+from yr._core.services.keys import COMMUNICATION, MAX_KEY, NO_PROMISES, TIMEOUT, Keys
+from yr._core.transport.session import SessionLost
 from yr.datasystem.errors import OutcomeUnknownError, error_of
 
 from . import status

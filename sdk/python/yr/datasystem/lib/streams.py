@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from yr._core import stream_frames as frames, streams
+from yr._core.protocol import stream_frames as frames
+from yr._core.services import streams
 
 from .connection import Connection, Options
 from .status import GOOD, Status, of_code

@@ -1,0 +1,1 @@
+"""How functions, classes, arrays and exceptions are pickled. It knows nothing of references or sessions."""

@@ -1,0 +1,1 @@
+"""Values and code as bytes, with the references that they contain."""

@@ -1,0 +1,1 @@
+"""What a process has once: its runtime, its references, its identity and its trace context."""

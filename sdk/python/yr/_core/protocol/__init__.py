@@ -1,0 +1,1 @@
+"""The frames and identifiers of pkg/wire/PROTOCOL.md. It does no I/O."""

@@ -1,0 +1,1 @@
+"""The private parts of tasks, services, jobs and releases. Nodes create their hosts by the released names."""

@@ -1,0 +1,1 @@
+"""The instance that runs the command of a submitted job."""

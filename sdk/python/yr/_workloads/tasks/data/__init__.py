@@ -1,0 +1,1 @@
+"""Records, keys, typed messages and their transport."""

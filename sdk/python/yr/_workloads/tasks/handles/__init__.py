@@ -1,0 +1,1 @@
+"""Declares, starts and controls tasks."""

@@ -1,0 +1,1 @@
+"""Records and replays what an attempt does."""
