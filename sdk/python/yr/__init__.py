@@ -34,7 +34,8 @@ from __future__ import annotations
 import importlib
 import os
 import sys
-from typing import TYPE_CHECKING, Any
+
+TYPE_CHECKING = False  # importing typing would take longer than the rest of this file
 
 # name -> (module, attribute; None is the module itself)
 _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
@@ -217,7 +218,7 @@ _NOT_IN_STAR = {
 __all__ = [name for name in _LAZY_EXPORTS if name not in _NOT_IN_STAR]
 
 
-def __getattr__(name: str) -> Any:
+def __getattr__(name: str) -> typing.Any:
     try:
         module, attribute = _LAZY_EXPORTS[name]
     except KeyError:
@@ -238,7 +239,7 @@ class _MovedModuleFinder:
     """Keeps the released names of private modules, which pickles and nodes use. ``yr._moved`` has the table."""
 
     @classmethod
-    def find_spec(cls, name: str, path: Any = None, target: Any = None) -> Any:
+    def find_spec(cls, name: str, path: object = None, target: object = None) -> typing.Any:
         if not name.startswith("yr._") or name == "yr._moved":
             return None
         spec = importlib.import_module("yr._moved").find_spec(name)
@@ -261,6 +262,8 @@ if os.path.exists(f"{__path__[0]}/datasystem/lib/libds_client_py.so"):
 
 
 if TYPE_CHECKING:
+    import typing
+
     from yr import (
         actors as actors,
         cluster_mode_runtime as cluster_mode_runtime,

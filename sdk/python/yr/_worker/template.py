@@ -82,6 +82,7 @@ def main() -> NoReturn:
         os.set_inheritable(fd, False)
     _write("/proc/self/comm", "yr-template")
 
+    gc.disable()  # one collection follows the imports, in _freeze
     from yr._worker import main as worker
 
     order = _Template(socket.socket(fileno=control), preload).serve()
