@@ -33,7 +33,9 @@ from __future__ import annotations
 
 import importlib
 import os
-from typing import TYPE_CHECKING, Any
+import sys
+
+TYPE_CHECKING = False  # importing typing would take longer than the rest of this file
 
 # name -> (module, attribute; None is the module itself)
 _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
@@ -216,7 +218,7 @@ _NOT_IN_STAR = {
 __all__ = [name for name in _LAZY_EXPORTS if name not in _NOT_IN_STAR]
 
 
-def __getattr__(name: str) -> Any:
+def __getattr__(name: str) -> typing.Any:
     try:
         module, attribute = _LAZY_EXPORTS[name]
     except KeyError:
@@ -233,6 +235,21 @@ def __dir__() -> list[str]:
     return sorted({*globals(), *_LAZY_EXPORTS})
 
 
+class _MovedModuleFinder:
+    """Keeps the released names of private modules, which pickles and nodes use. ``yr._moved`` has the table."""
+
+    @classmethod
+    def find_spec(cls, name: str, path: object = None, target: object = None) -> typing.Any:
+        if not name.startswith("yr._") or name == "yr._moved":
+            return None
+        spec = importlib.import_module("yr._moved").find_spec(name)
+        if spec and sys.meta_path[0] is not cls:  # an earlier finder could load the file again, under its other name
+            sys.meta_path.insert(0, cls)
+        return spec
+
+
+sys.meta_path.insert(0, _MovedModuleFinder)
+
 # pip lays the files of that distribution over ours without a word, and nothing of ours is left in there to say so.
 if os.path.exists(f"{__path__[0]}/datasystem/lib/libds_client_py.so"):
     importlib.import_module("warnings").warn(
@@ -245,6 +262,8 @@ if os.path.exists(f"{__path__[0]}/datasystem/lib/libds_client_py.so"):
 
 
 if TYPE_CHECKING:
+    import typing
+
     from yr import (
         actors as actors,
         cluster_mode_runtime as cluster_mode_runtime,
@@ -255,7 +274,7 @@ if TYPE_CHECKING:
         testing as testing,
         trace as trace,
     )
-    from yr._inspection import (
+    from yr._programs.inspection import (
         InstanceInfo as InstanceInfo,
         ObjectInfo as ObjectInfo,
         current_instance as current_instance,
@@ -263,7 +282,7 @@ if TYPE_CHECKING:
         list_instances as list_instances,
         object_info as object_info,
     )
-    from yr._nodes import Node as Node, nodes as nodes
+    from yr._programs.nodes import Node as Node, nodes as nodes
     from yr.affinity import (
         Affinity as Affinity,
         AffinityKind as AffinityKind,
