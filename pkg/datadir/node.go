@@ -161,10 +161,11 @@ func DropCaches(dir string) error {
 	return errors.Join(os.RemoveAll(filepath.Join(dir, CodeDir)), os.RemoveAll(filepath.Join(dir, SecretsKeyFile)))
 }
 
-// ResetNode resets a locked data directory for a new node in no cluster. It keeps the token and the files of services.
+// ResetNode resets a locked data directory for a new node in no cluster. It keeps the token and the files of services,
+// which the previous release can open too.
 // It returns where the former node's state is now.
 func ResetNode(dir string) (aside string, err error) {
 	aside, err = SetAside(dir, RegistryDir, RecordsDir, RestoredDir, StreamsDir, filepath.Base(session.RestoreFile(dir)),
-		SecretsKeyFile, KeyringFile, MembershipFile, NameFile, IdentityFile)
+		SecretsKeyFile, KeyringFile, MembershipFile, NameFile, IdentityFile, VersionFile)
 	return aside, yr.Wrap("reset the node", yr.DiskFailed, errors.Join(err, DropCaches(dir)))
 }
