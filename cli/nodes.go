@@ -62,7 +62,7 @@ func listNodes(ctx context.Context, c *client.Client, _ client.Filter, out *Outp
 				out.Printf("\nnode %s is not drained yet:\n", n.ID)
 			}
 			for _, blocker := range n.Blockers {
-				out.Printf("  %s\n", Plain(blocker.String()))
+				out.Printf("  %s\n", blocker.String())
 			}
 			if n.MoreBlockers > 0 {
 				out.Printf("  and %d more\n", n.MoreBlockers)
@@ -113,7 +113,7 @@ func drain(ctx context.Context, c *client.Client, node yr.Node, timeout time.Dur
 			return err
 		}
 		if left == timeout {
-			out.Printf("waiting for the masters: %v\n", err)
+			out.Printf("waiting for the masters: %s\n", Message(err.Error()))
 		}
 		if !retry.Sleep(ctx, drainRetry/2) {
 			return err
@@ -138,6 +138,10 @@ func tellProgress(out *Output) func(httpapi.DrainProgress) {
 	last := ""
 	var named []yr.Remainder
 	return func(p httpapi.DrainProgress) {
+		if p.Note != "" {
+			out.Printf("%s\n", p.Note)
+			return
+		}
 		now := fmt.Sprintf("node %s still runs %s and %s", p.Node, count(p.Instances, "instance"), count(p.Calls, "call"))
 		if p.Reason != "" {
 			now += ", and perhaps more: " + p.Reason
