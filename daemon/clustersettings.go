@@ -22,6 +22,8 @@ type clusterSettings struct {
 	current atomic.Pointer[config.Settings]
 	changed chan struct{} // capacity 1: current has changed
 
+	isRecovering atomic.Bool // this is the first start after `yr recover`
+
 	node      clusterconfig.Node // set by open
 	inherited config.Groups      // owned by open, and then by the goroutine of follow
 	reported  atomic.Pointer[[]yr.Finding]
@@ -50,15 +52,23 @@ func (c *clusterSettings) open(ctx context.Context) error {
 	if !c.areStored() {
 		return nil
 	}
+	if d.masters != nil && d.peers.Cluster() == "" { // a new master learns the cluster's ID from its own registry
+		select {
+		case <-d.masters.ready:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 	c.node = clusterconfig.Node{
-		Name: c.own.NodeID, Identity: d.identity, Cluster: d.peers.Cluster(), IsMaster: d.plan.Master, Own: c.own.Groups,
+		Name: c.own.NodeID, Identity: d.identity, Cluster: d.peers.Cluster(), Own: c.own.Groups,
+		IsMaster: d.plan.Master, IsRecovering: c.isRecovering.Load(),
 	}
 	c.inherited = d.plan.Inherited
 	inherited := c.inherited
 	if d.child.Restarts() == 0 {
 		var record clusterconfig.Record
 		err := d.waiting.retry(ctx, "the cluster's settings", func(ctx context.Context) (err error) {
-			record, err = clusterconfig.Read(ctx, d.records)
+			record, err = c.readOrDiscard(ctx)
 			return err
 		})
 		if err != nil {
@@ -74,6 +84,17 @@ func (c *clusterSettings) open(ctx context.Context) error {
 		return err
 	}
 	return d.plan.Settings.Inherit(inherited)
+}
+
+// readOrDiscard deletes settings whose key is gone. Release 0.5.0 does not know their record, and so leaves it behind
+// when it discards the key of a lost token.
+func (c *clusterSettings) readOrDiscard(ctx context.Context) (clusterconfig.Record, error) {
+	record, err := clusterconfig.Read(ctx, c.d.records)
+	if yr.CodeOf(err) != yr.Deserialization {
+		return record, err
+	}
+	c.d.warn("the cluster's stored settings cannot be decrypted, and are deleted; set them again with `yr config set`")
+	return record, clusterconfig.Discard(ctx, c.d.records)
 }
 
 // publish stores a master's configuration, after the start has shown that it works, and then follows later changes.

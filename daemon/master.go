@@ -219,6 +219,7 @@ const founderKey = "/yr/!/founder"
 func (d *Daemon) openRecords(ctx context.Context, voter engine.Options) error {
 	m, restored := d.masters, d.membership.get().NewCluster
 	defer close(m.done)
+	d.settings.isRecovering.Store(restored && d.membership.get().Backup == "")
 	if err := m.cluster.WaitReady(ctx); err != nil {
 		return err
 	}

@@ -17,8 +17,10 @@ type Node struct {
 	Name     yr.Node
 	Identity string // of its data directory
 	Cluster  yr.ClusterID
-	IsMaster bool
 	Own      config.Groups
+
+	IsMaster     bool
+	IsRecovering bool // this master begins a cluster that replaces a lost one, and takes over all of its settings
 }
 
 func (n Node) uses(name string) bool {
@@ -26,7 +28,7 @@ func (n Node) uses(name string) bool {
 	return isKnown && (n.IsMaster || !g.MastersOnly)
 }
 
-// isOfOriginal reports whether a restore or a recovery has brought a group that only the original cluster may use.
+// isOfOriginal reports whether a restore has brought a group that only the original cluster may use.
 func (n Node) isOfOriginal(name string, stored Stored) bool {
 	g, _ := config.FindGroup(name)
 	return g.Exclusive && stored.Cluster != n.Cluster
@@ -42,6 +44,9 @@ func (n Node) Contribute(r Record) (warnings []string) {
 		g, _ := config.FindGroup(name)
 		isWithdrawn := n.Own[name] == nil && !g.Permanent && slices.Contains(stored.Sources, n.Identity)
 		switch {
+		case n.IsRecovering: // the former masters join without their settings, which must not remove any
+			stored.Cluster, stored.Sources = n.Cluster, nil
+			r.Groups[name] = stored
 		case n.isOfOriginal(name, stored):
 			delete(r.Groups, name)
 			if n.Own[name] == nil {

@@ -29,6 +29,8 @@ func agent(own config.Groups) clusterconfig.Node {
 func TestWhatANodeUsesAndReports(t *testing.T) {
 	restored := master("restored", nil)
 	restored.Cluster = "other"
+	recovering, follower := master("a", nil), master("b", nil)
+	recovering.Cluster, recovering.IsRecovering, follower.Cluster = "other", true, "other"
 	type nodes = []clusterconfig.Node
 	for _, row := range []struct {
 		name      string
@@ -59,6 +61,10 @@ func TestWhatANodeUsesAndReports(t *testing.T) {
 		{
 			name: "a restored cluster", starts: nodes{master("a", here), master("b", bucket), restored}, asked: restored,
 			inherits: here, lastWarns: "obs_bucket=keys ds_worker.args.obs_secret_key=(hidden)",
+		},
+		{
+			name: "a recovered cluster", starts: nodes{master("a", bucket), master("b", bucket), recovering, follower},
+			asked: follower, inherits: bucket,
 		},
 	} {
 		t.Run(row.name, func(t *testing.T) {

@@ -64,6 +64,13 @@ func read(ctx context.Context, records durable.Store) (Record, durable.Record, e
 	return r, stored, err
 }
 
+// Discard deletes all stored settings without reading them.
+func Discard(ctx context.Context, records durable.Store) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return durable.Delete(ctx, records, key)
+}
+
 // Update stores a change, and returns the result. It calls change again if another node has written meanwhile.
 func Update(ctx context.Context, records durable.Store, change func(Record) error) (Record, error) {
 	for {

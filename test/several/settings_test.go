@@ -59,7 +59,9 @@ func TestANewMasterNeedsOnlyAnAddressAndAToken(t *testing.T) {
 
 	harness.Eventually(t, "a leader", func() (bool, string) { return newcomer.Yr("pools").Code == 0, "" })
 	leader := c.Leader()
-	backup := awaitBackupBy(t, leader, backups)
+	awaitBackupBy(t, leader, backups)
+	backup := filepath.Join(t.TempDir(), "yr.tar")
+	leader.MustYr("backup", backup)
 	require.Contains(t, leader.Frontend().Ask("GET /metrics", nil, leader.Frontend().Token()).OK(), "yr_backup_interval_seconds 2")
 	require.Contains(t, leader.MustYr("pools"), "ovens")
 	require.Contains(t, leader.MustYr("health"), keys)
@@ -67,6 +69,13 @@ func TestANewMasterNeedsOnlyAnAddressAndAToken(t *testing.T) {
 	require.Contains(t, leader.MustYr("tenants", "-o", "json"), `"max_instances": 7`)
 	require.Regexp(t, `node-timeouts +values.node_dead_timeout_s +700 +the start of `+first.Name, newcomer.MustYr("config", "show"))
 	require.NotContains(t, newcomer.Yr("health").String(), "settings")
+
+	newcomer.PowerOff()
+	second.PowerOff()
+	first.MustYr("recover")
+	first.StartMaster()
+	require.Contains(t, first.MustYr("pools"), "ovens")
+	require.Contains(t, first.MustYr("health"), keys)
 
 	restored.MustYr("restore", backup)
 	restored.StartMaster()

@@ -150,6 +150,9 @@ COMMANDS = {
     "config": ["H"],
     "config dump": ["-s H"],
     "config template": ["H"],
+    "config set": ["H", "BUCKET !"],
+    "config show": ["!"],
+    "config reset": ["H", "code-bucket"],
     "nodes": [""],
     **{command: ["H"] for command in ["cordon", "uncordon", "drain", "evict", "give-up", "move"]},
     "edition": [""],
@@ -232,7 +235,8 @@ def names(node: Node, tmp_path: Path) -> Iterator[dict[str, str]]:
         tasks = json.loads(program.stdout.readline())
         until(lambda: "ValueError" in node.yr("tasks", "show", tasks["FAILED"]))
         until(lambda: "FORGED" in node.yr("pools"))
-        yield {"H": HOSTILE, "QUOTA": f"max_resource.{HOSTILE}=1", **tasks}
+        bucket = f"values.code.obs_bucket={json.dumps(HOSTILE)}"
+        yield {"H": HOSTILE, "QUOTA": f"max_resource.{HOSTILE}=1", "BUCKET": bucket, **tasks}
         program.communicate("\n", timeout=TIMEOUT)
 
 
