@@ -45,7 +45,7 @@ func TestASetKeepsExactlyTheChunksOfItsBackups(t *testing.T) {
 	defer server.Close()
 	bucket, err := NewBucket(config.Bucket{Endpoint: server.Listener.Addr().String(), Name: "bucket", AccessKey: "a", SecretKey: "s", Region: "r"})
 	require.NoError(t, err)
-	defer bucket.Close(t.Context())
+	defer bucket.Close()
 	for name, storage := range map[string]backupset.Storage{"directory": backupset.Directory(t.TempDir()), "bucket": bucket} {
 		t.Run(name, func(t *testing.T) {
 			ctx, leads := t.Context(), true
