@@ -20,8 +20,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// VerifyBackup checks a backup and says what it holds. "-" is standard input.
-func VerifyBackup(ctx context.Context, path string, out *Output) error {
+// VerifyBackup checks a backup and says what it holds. "-" is standard input. token may be empty.
+func VerifyBackup(ctx context.Context, path, token string, out *Output) error {
 	from := os.Stdin
 	if path != "-" {
 		var err error
@@ -31,6 +31,9 @@ func VerifyBackup(ctx context.Context, path string, out *Output) error {
 		defer from.Close()
 	}
 	c, err := backup.Verify(ctx, from, backup.Lasting{Beside: folderOf(path)})
+	if err == nil && token != "" {
+		err = c.CheckToken(token)
+	}
 	if err != nil {
 		return err
 	}
@@ -57,6 +60,15 @@ func openBackup(path string) (*os.File, error) {
 	return f, nil
 }
 
+// openBackupFile opens a backup that is to be read several times.
+func openBackupFile(path string) (*os.File, error) {
+	if st, err := os.Stat(path); err == nil && !st.Mode().IsRegular() {
+		return nil, yr.E("restore", yr.ParamInvalid,
+			"%s is not a backup: it is no file. In a folder of backups, name one of the files yr-*.tar", path)
+	}
+	return openBackup(path)
+}
+
 func describeBackup(c backup.Contents) string {
 	text := fmt.Sprintf("It has %s of records, and was taken at %s", size(uint64(c.RecordsBytes)), c.Taken.UTC().Format(time.RFC3339)) //nolint:gosec // a length
 	if c.Cluster != "" {
@@ -65,21 +77,23 @@ func describeBackup(c backup.Contents) string {
 	if c.Local {
 		text += ", without a majority, so it may lack the last acknowledged writes"
 	}
+	if c.Needs != "" {
+		text += fmt.Sprintf(".\nA restore needs yr %s or later", c.Needs)
+	}
+	if c.Token != "" {
+		text += ", and the token with the fingerprint " + c.Token
+	}
 	return text + ".\n" + describeLasting(c.Lasting)
 }
 
 // Restore verifies a backup and unpacks it into an unused data directory, where the next `yr start --master` begins a
 // new cluster from it.
 func Restore(ctx context.Context, path string, place DataDirOptions, skipLasting bool, out *Output) error {
-	from, err := openBackup(path)
+	from, err := openBackupFile(path)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	if st, err := from.Stat(); err != nil || !st.Mode().IsRegular() {
-		return yr.E("restore", yr.ParamInvalid,
-			"%s is not a backup: it is no file. In a folder of backups, name one of the files yr-*.tar", path)
-	}
 	lasting := backup.Lasting{Beside: folderOf(path), Skip: skipLasting}
 	c, err := backup.Verify(ctx, from, lasting)
 	if err != nil {

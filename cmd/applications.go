@@ -70,7 +70,8 @@ func (a *app) apps() *cobra.Command {
   yr apps history             in the folder of the application
   yr apps rollback shop --to 3`)
 	group.AddCommand(a.appsList(), command("show", "Show the current release, with its URLs", cli.Application.Show),
-		command("history", "List the releases", cli.Application.History), a.appsRun(), rollback, move, relocate, remove)
+		command("history", "List the releases", cli.Application.History), a.appsRun(), rollback, move, relocate,
+		a.appsRestore(), remove)
 	return group
 }
 

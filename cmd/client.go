@@ -41,6 +41,7 @@ func (*app) bench() *cobra.Command        { return needsNode("bench") }
 func (*app) dataSystem() *cobra.Command   { return needsNode("ds") }
 func (*app) verifyBackup() *cobra.Command { return needsNode("verify") }
 func (*app) restore() *cobra.Command      { return needsNode("restore") }
+func (*app) appsRestore() *cobra.Command  { return needsNode("restore") }
 func (*app) recover() *cobra.Command      { return needsNode("recover") }
 func (*app) resetNode() *cobra.Command    { return needsNode("reset-node") }
 func actorsRun() *cobra.Command           { return needsNode("run") }

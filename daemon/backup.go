@@ -14,6 +14,7 @@ import (
 	"yr/pkg/backupset"
 	"yr/pkg/config"
 	"yr/pkg/secrets"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -36,11 +37,15 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool, base 
 			return err
 		}
 	}
+	manifest := backup.Manifest{
+		Cluster: d.peers.Cluster(), Node: s.NodeID, Version: d.plan.Version, Taken: d.host.WallClock().UTC(), Local: local,
+		Edition: d.edition.Current(), TLS: d.edition.keepsTLS(), Token: d.tokenFingerprint(),
+	}
+	if local && len(d.keyring.Ring().Accepted()) > 1 { // the records' key may be under either token
+		manifest.Token = ""
+	}
 	return backup.Write(ctx, w, backup.Source{
-		Manifest: backup.Manifest{
-			Cluster: d.peers.Cluster(), Node: s.NodeID, Version: d.plan.Version, Taken: d.host.WallClock().UTC(), Local: local,
-			Edition: d.edition.Current(), TLS: d.edition.keepsTLS(),
-		},
+		Manifest: manifest, Confirm: func(ctx context.Context) error { return d.confirmManifest(ctx, manifest) },
 		Identity: d.identity, Records: m.records, Registry: m.cluster.Member(), TempDir: s.DataDir,
 		Lasting: func(ctx context.Context, put backupset.PutChunk) (backupset.Index, error) {
 			if d.folders == nil {
@@ -53,6 +58,29 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool, base 
 			return index, err
 		},
 	})
+}
+
+func (d *Daemon) tokenFingerprint() string { return tokens.Fingerprint(d.keyring.Ring().Current) }
+
+// confirmManifest fails if a backup may need another token or another release than its manifest says.
+func (d *Daemon) confirmManifest(ctx context.Context, m backup.Manifest) error {
+	if !m.Local && d.credentials != nil {
+		if err := d.credentials.CheckNoRotation(ctx); err != nil {
+			return err
+		}
+	}
+	if m.Edition != d.edition.Current() || m.Token != "" && m.Token != d.tokenFingerprint() {
+		return yr.E("back up", yr.Communication, "the cluster's edition or token has changed meanwhile; try again")
+	}
+	return nil
+}
+
+// writeScheduledBackup first lets a rotation end, because the change of the token makes a backup due before that.
+func (d *Daemon) writeScheduledBackup(ctx context.Context, w io.Writer, base backupset.Base) error {
+	if d.credentials != nil {
+		d.credentials.AwaitRotation(ctx) // if the rotation goes on, writeBackup says so
+	}
+	return d.writeBackup(ctx, w, false, base)
 }
 
 // scheduleBackups runs the scheduled backups of a master, and begins anew whenever their settings change.
@@ -102,9 +130,7 @@ func (d *Daemon) runSchedule(ctx context.Context, s config.Backups) {
 				_, leads := leadership{d.masters}.Leading()
 				return leads
 			},
-			Write: func(ctx context.Context, w io.Writer, base backupset.Base) error {
-				return d.writeBackup(ctx, w, false, base)
-			},
+			Token: d.tokenFingerprint, Write: d.writeScheduledBackup,
 			Failed: func(err error) { logf("the scheduled backup failed: %v", err) },
 		}
 		d.backups.schedule.Store(schedule)

@@ -29,7 +29,7 @@ func (d *Daemon) newFolders(registered *functions.Registry) *applications.Folder
 		Member: d.owner, Network: d.network("folders"), Registry: registered, Files: d.launcher, DataDir: d.plan.Settings.DataDir,
 		AdmitFiles: func(path string, bytes int64) error { return d.space.For(path).AdmitFiles(bytes) },
 		Keys: func(ctx context.Context) (keys []backupset.Key, _ error) {
-			derived, err := d.records.(*secrets.Store).DeriveKeys(ctx, "lasting folders")
+			derived, err := d.records.(*secrets.Store).DeriveKeys(ctx, backupset.KeyPurpose)
 			for _, key := range derived {
 				keys = append(keys, key)
 			}

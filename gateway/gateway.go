@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -445,6 +446,10 @@ func withBodyLimit(next http.Handler) http.Handler {
 		r = sandboxes.Normalize(r)
 		if frontend.IsCall(r) || forTasks(r) || forActors(r) || strings.HasPrefix(r.URL.Path, sandboxes.DirectPrefix) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
 			next.ServeHTTP(w, r)
+			return
+		}
+		if isRestore, _ := path.Match(httpapi.ApplicationsPath+"/*/restore", r.URL.EscapedPath()); isRestore {
+			next.ServeHTTP(w, r) // only the disk limits lasting folders
 			return
 		}
 		if r.URL.Path == httpapi.IncrementalBackupPath {

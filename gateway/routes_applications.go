@@ -36,6 +36,8 @@ func applicationRows() []rule {
 			takes(appspec.Rollback{}).returns(appspec.Outcome{}),
 		row("POST "+one+"/relocate", develop, filtered, "Move an application and its lasting folders to another node.").
 			takes(appspec.Relocation{}).returns(appspec.Relocated{}),
+		row("POST "+one+"/restore", admin, clusterWide, "Replace an application's lasting folders with their copy in a backup.").
+			query("tenant to").takes(rawBytes).returns(appspec.Relocated{}),
 		lists[appspec.SecretView](row("GET "+one+"/secrets", view, filtered, "The names of an application's secrets.")),
 		row("PATCH "+one+"/secrets", develop, filtered, "Set and delete secrets for later releases.").
 			takes(appspec.SecretChanges{}).returns(httpapi.Page[appspec.SecretView]{}),

@@ -4,9 +4,11 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +26,8 @@ const restoreTimeout = time.Hour
 // storedBackup is the newest scheduled backup that this master's storage has.
 type storedBackup struct {
 	storage backupset.Storage // nil if the node has no schedule
-	name    string            // empty if there is no backup
+	set     backupset.Set
+	name    string // empty if there is no backup
 	taken   time.Time
 	survey  backupset.Survey
 }
@@ -37,12 +40,12 @@ func (cl cluster) newestBackup(ctx context.Context) (b storedBackup, err error) 
 	if err != nil {
 		return b, err
 	}
-	set := backupset.Set{Storage: b.storage, Name: string(membership.Cluster)}
-	taken, err := set.Times(ctx, time.Now())
+	b.set = backupset.Set{Storage: b.storage, Name: string(membership.Cluster)}
+	taken, err := b.set.Times(ctx, time.Now())
 	if len(taken) > 0 {
 		b.taken = taken[len(taken)-1]
-		b.name = set.Archive(b.taken)
-		b.survey, _ = set.Survey(ctx, taken) // an unreadable backup is not complete
+		b.name = b.set.Archive(b.taken)
+		b.survey, _ = b.set.Survey(ctx, taken) // an unreadable backup is not complete
 	}
 	return b, err
 }
@@ -113,14 +116,27 @@ func (cl cluster) checkRestore(ctx context.Context, c check) error {
 		return err
 	}
 	defer func() { _ = archive.Close() }()
-	// Lasting folders can be large. In a directory they are verified but not unpacked, and in a bucket they are not read.
+	// Lasting folders can be large. In a directory they are verified but not unpacked, and in a bucket they are only listed.
 	lasting := backup.Lasting{Beside: cl.settings.Backups.Dir, Skip: cl.settings.Backups.Dir == ""}
 	contents, err := backup.Verify(ctx, archive, lasting)
 	if err != nil {
 		c.add(problem, b.name+" cannot be restored: "+err.Error(), "check the storage, and take a backup with `yr backup FILE` now")
 		return nil
 	}
-	if err := unpackOnTrial(ctx, archive, contents.RecordsBytes); err != nil {
+	switch err := cl.unpackOnTrial(ctx, archive, contents.RecordsBytes); {
+	case errors.Is(err, backup.ErrOtherToken):
+		c.add(problem, b.name+" needs a former token, and does not open with the present one",
+			"keep that token, and wait for the backup that the leader takes after a change of the token")
+		return nil
+	case err != nil:
+		return err
+	}
+	lacking, err := b.set.Lacking(ctx, contents.Lasting)
+	for _, a := range lacking {
+		c.add(problem, fmt.Sprintf("%s needs chunks of %v that were removed or archived", b.name, a),
+			"exempt "+b.set.Folder()+"/ from the bucket's lifecycle rules; the next backup stores those chunks again")
+	}
+	if err != nil || len(lacking) > 0 {
 		return err
 	}
 	if contents.Lasting.Incomplete() > 0 {
@@ -132,12 +148,13 @@ func (cl cluster) checkRestore(ctx context.Context, c check) error {
 	}
 	c.ok("%s was verified, and unpacked into a temporary directory", b.name)
 	if lasting.Skip && contents.Lasting != nil && len(contents.Lasting.Applications) > 0 {
-		c.add(warning, "the lasting folders in the bucket were not read", "download the backup with its folder, and run `yr backup verify`")
+		c.add(warning, "the lasting folders in the bucket are all there, but were not read", "download the backup with its folder, and run `yr backup verify`")
 	}
 	return nil
 }
 
-func unpackOnTrial(ctx context.Context, archive io.ReadSeeker, recordsBytes int64) error {
+// unpackOnTrial also decrypts the backup's key with the cluster's present token.
+func (cl cluster) unpackOnTrial(ctx context.Context, archive io.ReadSeeker, recordsBytes int64) error {
 	if free, _ := disk.Space(os.TempDir()); free < 2*recordsBytes {
 		return fmt.Errorf("%s has %d MiB free, and the trial needs %d MiB; set TMPDIR", os.TempDir(), free>>20, recordsBytes>>19)
 	}
@@ -149,5 +166,12 @@ func unpackOnTrial(ctx context.Context, archive io.ReadSeeker, recordsBytes int6
 	if _, err := archive.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	return backup.Restore(ctx, archive, dir, backup.Lasting{Skip: true})
+	if err := backup.Restore(ctx, archive, dir, backup.Lasting{Skip: true}); err != nil {
+		return err
+	}
+	token, err := os.ReadFile(filepath.Join(cl.settings.DataDir, "token")) // the settings have that of the start
+	if err == nil {
+		_, err = backup.RestoredKeys(dir, strings.TrimSpace(string(token)))
+	}
+	return err
 }

@@ -40,6 +40,7 @@ func (h Handler) Register(mux *http.ServeMux) {
 	mux.Handle("GET "+httpapi.ApplicationsPath, httpapi.JSONHandler(h.list))
 	mux.Handle("POST "+httpapi.ApplicationsPath+"/{name}/releases", streaming(h.deploy))
 	mux.Handle("POST "+httpapi.ApplicationsPath+"/{name}/commands", streaming(h.run))
+	mux.HandleFunc("POST "+httpapi.ApplicationsPath+"/{name}/restore", h.restore)
 	for route, handle := range map[string]func(*http.Request, applications.ID) (any, error){
 		"GET ": h.get, "DELETE ": h.remove, "GET /attempts": h.attempts,
 		"GET /releases": h.history, "POST /commands/{id}/input": h.input, "POST /rollback": h.rollback,
@@ -131,6 +132,17 @@ func (h Handler) relocate(r *http.Request, id applications.ID) (any, error) {
 		return nil, err
 	}
 	return h.Applications.Relocate(r.Context(), id, body)
+}
+
+// restore is for administrators, because the cluster's keys open the files of every tenant.
+func (h Handler) restore(w http.ResponseWriter, r *http.Request) {
+	httpapi.JSONHandler(func(r *http.Request) (any, error) {
+		id, err := idOf(r)
+		if err != nil {
+			return nil, err
+		}
+		return h.Applications.Restore(r.Context(), id, yr.Node(r.URL.Query().Get("to")), httpapi.Upload(w, r))
+	})(w, r)
 }
 
 func (h Handler) secrets(r *http.Request, id applications.ID) (any, error) {

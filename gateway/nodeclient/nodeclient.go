@@ -164,11 +164,16 @@ func (c *Client) Stream(ctx context.Context, method, path string, q url.Values) 
 
 // Send is Stream with a body.
 func (c *Client) Send(ctx context.Context, method, path string, q url.Values, body []byte) (*http.Response, error) {
+	return c.Upload(ctx, method, path, q, bytes.NewReader(body))
+}
+
+// Upload is Send with a body that need not fit into memory.
+func (c *Client) Upload(ctx context.Context, method, path string, q url.Values, body io.Reader) (*http.Response, error) {
 	target := c.base + path
 	if len(q) > 0 {
 		target += "?" + q.Encode()
 	}
-	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, target, body)
 	if err != nil {
 		return nil, yr.Wrap("ask "+c.where, yr.ParamInvalid, err)
 	}

@@ -2,18 +2,13 @@
 package packages
 
 import (
-	"io"
 	"net/http"
 	"strconv"
-	"time"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
-
-// uploadIdleTimeout is how long an upload may stall. There is no limit on its total time.
-const uploadIdleTimeout = 30 * time.Second
 
 type handler struct {
 	store *packages.Store
@@ -61,7 +56,7 @@ func (h handler) get(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h handler) put(w http.ResponseWriter, r *http.Request) {
-	p, err := h.store.PutFor(r.Context(), uploaderOf(r), uriOf(r), upload{r.Body, http.NewResponseController(w)})
+	p, err := h.store.PutFor(r.Context(), uploaderOf(r), uriOf(r), httpapi.Upload(w, r))
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -71,15 +66,4 @@ func (h handler) put(w http.ResponseWriter, r *http.Request) {
 
 func (h handler) delete(r *http.Request) (any, error) {
 	return struct{}{}, h.store.DeleteFor(r.Context(), httpapi.CallerTenant(r.Context()), uriOf(r))
-}
-
-// upload is a request body with a timeout for each read.
-type upload struct {
-	body       io.Reader
-	controller *http.ResponseController
-}
-
-func (u upload) Read(p []byte) (int, error) {
-	_ = u.controller.SetReadDeadline(time.Now().Add(uploadIdleTimeout))
-	return u.body.Read(p)
 }

@@ -50,6 +50,10 @@ type Manifest struct {
 	// Edition and TLS are those of datadir.Membership. A start needs them before it opens the registry.
 	Edition edition.Edition `json:"edition,omitempty"`
 	TLS     bool            `json:"tls,omitempty"`
+	// Needs is the oldest release that restores the backup. Write sets it. It is empty before 0.6.0.
+	Needs string `json:"needs,omitempty"`
+	// Token is the fingerprint of the token that opens the backup. It is empty before 0.6.0, and during a rotation.
+	Token string `json:"token_fingerprint,omitempty"`
 }
 
 // Source is the master that takes a backup.
@@ -59,6 +63,8 @@ type Source struct {
 	Records  *engine.Group
 	Registry *cluster.Member // nil: it is external
 	TempDir  string          // holds a copy of the registry meanwhile
+	// Confirm fails if the Manifest no longer applies. It is called after the records and the registry are fixed.
+	Confirm func(context.Context) error
 	// Lasting copies the lasting folders. It is called after the records are fixed, so that the files are not older.
 	Lasting func(context.Context, backupset.PutChunk) (backupset.Index, error)
 }
@@ -72,7 +78,7 @@ func Write(ctx context.Context, w io.Writer, s Source) error {
 		return err
 	}
 	defer registry.Close()
-	s.ExternalRegistry = s.Registry == nil
+	s.ExternalRegistry, s.Needs = s.Registry == nil, firstRelease(s.Edition)
 	manifest, err := json.Marshal(s.Manifest)
 	if err != nil {
 		return err
@@ -84,7 +90,11 @@ func Write(ctx context.Context, w io.Writer, s Source) error {
 		if err := s.copyRegistry(ctx, registry); err != nil {
 			return nil, err
 		}
-		if err := errors.Join(a.addText(formatEntry, ""), a.addText(manifestEntry, string(manifest))); err != nil {
+		if err := s.Confirm(ctx); err != nil {
+			return nil, err
+		}
+		err := errors.Join(a.addText(formatEntry, ""), a.addText(manifestEntry, string(manifest)), a.stopOlderReleases(s.Needs))
+		if err != nil {
 			return nil, err
 		}
 		return a.begin(recordsEntry, size)
@@ -180,7 +190,7 @@ type Contents struct {
 func Verify(ctx context.Context, r io.Reader, lasting Lasting) (Contents, error) {
 	chunks := lasting.reader("")
 	c, err := read(ctx, r, chunks, func(records io.Reader) error { return engine.Verify(records, 0) }, cluster.Verify)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && c.checkRelease() == nil {
 		err = yr.E("verify the backup", yr.ParamInvalid, "it is damaged, cut short, or no backup of this version of yr: %v", err)
 	}
 	if err != nil {
@@ -215,6 +225,7 @@ func read(ctx context.Context, r io.Reader, chunks *chunkReader, records func(io
 			}
 			continue
 		}
+		isFirst := !seen[h.Name]
 		seen[h.Name] = true
 		content := io.TeeReader(archive, sum)
 		switch h.Name {
@@ -223,7 +234,12 @@ func read(ctx context.Context, r io.Reader, chunks *chunkReader, records func(io
 		case registryEntry:
 			err = registry(content, h.Size)
 		case manifestEntry:
-			err = json.NewDecoder(io.LimitReader(content, maxSmallEntry)).Decode(&c.Manifest)
+			if isFirst { // see stopOlderReleases
+				err = json.NewDecoder(io.LimitReader(content, maxSmallEntry)).Decode(&c.Manifest)
+			}
+			if err := c.checkRelease(); err != nil {
+				return c, err
+			}
 		case backupset.IndexEntry:
 			c.Lasting, err = backupset.DecodeIndex(content)
 		case identityEntry:
@@ -248,6 +264,18 @@ func read(ctx context.Context, r io.Reader, chunks *chunkReader, records func(io
 		return c, errors.New("it lacks the records or the registry")
 	}
 	return c, nil
+}
+
+// readManifest reads only the beginning of a backup.
+func readManifest(r io.Reader) (m Manifest, _ error) {
+	archive := tar.NewReader(r)
+	for _, name := range []string{formatEntry, manifestEntry} {
+		if h, err := archive.Next(); err != nil || h.Name != name {
+			return m, fmt.Errorf("it lacks the entry %s", name)
+		}
+	}
+	err := json.NewDecoder(io.LimitReader(archive, maxSmallEntry)).Decode(&m)
+	return m, err
 }
 
 func readText(r io.Reader) (string, error) {

@@ -26,19 +26,21 @@ type Lasting struct {
 	Skip   bool   // neither check nor restore the folders
 }
 
+func (a *archiveWriter) addChunk(name string, stored []byte) error {
+	if _, err := a.begin(backupset.ChunkPrefix+name, int64(len(stored))); err != nil {
+		return err
+	}
+	_, err := a.tar.Write(stored) // not part of the archive's checksum, because a receiver may take it out
+	return err
+}
+
 func (a *archiveWriter) addLasting(ctx context.Context, s *Source) error {
 	if deadline, ok := ctx.Deadline(); ok { // large folders must not keep the rest from being backed up
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4*3)
 		defer cancel()
 	}
-	index, err := s.Lasting(ctx, func(name string, stored []byte) error {
-		if _, err := a.begin(backupset.ChunkPrefix+name, int64(len(stored))); err != nil {
-			return err
-		}
-		_, err := a.tar.Write(stored) // not part of the archive's checksum, because a receiver may take it out
-		return err
-	})
+	index, err := s.Lasting(ctx, a.addChunk)
 	if err != nil {
 		return err
 	}
@@ -110,8 +112,8 @@ func (c *chunkReader) complete(ctx context.Context, index *backupset.Index) erro
 	}
 	advice := "Use another backup"
 	if index.Folder != "" {
-		advice = fmt.Sprintf("This backup needs the folder %s, so copy that with it. "+
-			"Delete a damaged chunk, and the next backup stores it again", folder)
+		advice = fmt.Sprintf("This backup needs the folder %s, so copy that with it. No rule of a bucket may remove or "+
+			"archive its files. Delete a damaged chunk, and the next backup stores it again", folder)
 	}
 	return yr.E("read the backup", yr.ParamInvalid, "%v\n%s. `yr restore --skip-lasting` restores everything else",
 		errors.Join(failures...), advice)

@@ -92,3 +92,45 @@ func TestASetKeepsExactlyTheChunksOfItsBackups(t *testing.T) {
 		})
 	}
 }
+
+func TestChunksThatABucketsRuleHasTakenAreNoticedAndStoredAgain(t *testing.T) {
+	store := &multipartStore{objects: map[string][]byte{}, uploads: map[string][]byte{}, classes: map[string]string{}}
+	server, ctx := httptest.NewServer(store), t.Context()
+	defer server.Close()
+	bucket, err := NewBucket(config.Bucket{Endpoint: server.Listener.Addr().String(), Name: "bucket", AccessKey: "a", SecretKey: "s", Region: "r"})
+	require.NoError(t, err)
+	defer bucket.Close()
+	set, second := backupset.Set{Storage: bucket, Name: "c"}, int64(0)
+	add := func() *backupset.Index {
+		second++
+		added, err := set.Add(ctx, time.Unix(second, 0), backupOf(func(backupset.Base) error { return nil }, "unchanged"))
+		require.NoError(t, err)
+		return added.Index
+	}
+	index := add()
+	chunk := "backups/lasting-c/" + index.Applications[0].Segments[0].Names[0]
+	applyRule := func(class string) {
+		store.mu.Lock()
+		defer store.mu.Unlock()
+		if store.classes[chunk] = class; class == "expired" {
+			delete(store.objects, chunk)
+		}
+	}
+	for class, want := range map[string]int{"expired": 1, "GLACIER": 1, "DEEP_ARCHIVE": 1, "GLACIER_IR": 0, "STANDARD_IA": 0} {
+		applyRule(class)
+		lacking, err := set.Lacking(ctx, index)
+		require.NoError(t, err)
+		require.Len(t, lacking, want, class)
+		add()
+		lacking, err = set.Lacking(ctx, index)
+		require.NoError(t, err)
+		require.Empty(t, lacking, class)
+	}
+
+	applyRule("GLACIER")
+	for ; second > 0; second-- {
+		require.NoError(t, bucket.Remove(ctx, set.Archive(time.Unix(second, 0))))
+	}
+	require.NoError(t, set.Prune(ctx))
+	require.Empty(t, store.objects, "an archived chunk is removed when no backup needs it")
+}

@@ -26,6 +26,7 @@ type Schedule struct {
 	Interval time.Duration
 	Keep     int // how many backups to retain; the last complete one stays in any case
 	Leads    func() bool
+	Token    func() string // the fingerprint of the cluster's token; after a change, a backup is due at once
 	Write    backupset.Write
 	Now      func() time.Time
 	Failed   func(error) // is called for each failure
@@ -65,12 +66,14 @@ func (s *Schedule) Run(ctx context.Context, cluster yr.ClusterID) {
 	s.set = backupset.Set{Storage: s.Storage, Name: string(cluster), IsWriter: s.Leads}
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
+	var token string // at the last attempt
 	for next := time.Now(); ctx.Err() == nil; {
 		switch {
 		case !s.Leads():
 			next = time.Now()
 			s.update(func() { s.active = false })
-		case !time.Now().Before(next):
+		case !time.Now().Before(next) || token != s.Token():
+			token = s.Token()
 			wait, err := s.attempt(ctx)
 			if err != nil && ctx.Err() == nil {
 				wait = min(retryAfter, s.Interval)
@@ -107,8 +110,11 @@ func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) 
 	}
 	stored, unread := s.set.Survey(ctx, taken)
 	s.update(func() { s.active, s.stored = true, stored })
-	if age := now.Sub(newest); age < s.Interval {
+	switch age := now.Sub(newest); {
+	case age < s.Interval && !s.needsOtherToken(ctx, newest):
 		return s.Interval - age, nil
+	case age == 0: // names count in seconds
+		return time.Second, nil
 	}
 	added, err := s.set.Add(ctx, now, s.Write)
 	if err != nil {
@@ -129,4 +135,15 @@ func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) 
 	}
 	err = errors.Join(err, s.set.Prune(ctx))
 	return s.Interval - s.Now().Sub(now), err
+}
+
+// needsOtherToken reports whether a stored backup is not known to open with the present token.
+func (s *Schedule) needsOtherToken(ctx context.Context, taken time.Time) bool {
+	archive, err := s.Storage.Open(ctx, s.set.Archive(taken))
+	if err != nil {
+		return true
+	}
+	defer archive.Close()
+	m, _ := readManifest(archive) // without a manifest, the token is unknown
+	return m.Token != s.Token()
 }

@@ -30,6 +30,8 @@ func writeIndex(ctx context.Context, w io.Writer, copies ...backupset.Applicatio
 	return errors.Join(a.addText(formatEntry, ""), a.addLasting(ctx, &Source{Lasting: lasting}), a.tar.Close())
 }
 
+func noToken() string { return "" }
+
 func TestIncompleteBackupsNeitherDisplaceNorCountAsTheLastCompleteOne(t *testing.T) {
 	then := time.Unix(1, 0)
 	copies := []backupset.Application{ // only the first is complete
@@ -54,7 +56,7 @@ func TestIncompleteBackupsNeitherDisplaceNorCountAsTheLastCompleteOne(t *testing
 				}
 				for _, leader := range []string{"the one that takes it", "the next one"} {
 					s := &Schedule{
-						Storage: set.Storage, Interval: time.Hour, Keep: keep, Now: time.Now, set: set,
+						Storage: set.Storage, Interval: time.Hour, Keep: keep, Now: time.Now, set: set, Token: noToken,
 						Write: func(ctx context.Context, w io.Writer, _ backupset.Base) error {
 							return writeIndex(ctx, w, copies[kind])
 						},
@@ -87,7 +89,8 @@ func TestScheduleTakesBackupsAndKeepsTheNewest(t *testing.T) {
 		var leads, broken atomic.Bool
 		var failures atomic.Int32
 		s := &Schedule{
-			Storage: backupset.Directory(dir), Interval: time.Hour, Keep: 2, Leads: leads.Load, Now: time.Now, Failed: func(error) { failures.Add(1) },
+			Storage: backupset.Directory(dir), Interval: time.Hour, Keep: 2, Leads: leads.Load, Now: time.Now, Token: noToken,
+			Failed: func(error) { failures.Add(1) },
 			Write: func(ctx context.Context, w io.Writer, _ backupset.Base) error {
 				if err := writeIndex(ctx, w); err != nil || !broken.Load() {
 					return err
@@ -131,5 +134,34 @@ func TestScheduleTakesBackupsAndKeepsTheNewest(t *testing.T) {
 
 		broken.Store(true)
 		after(3*time.Hour, "010200", "020200")
+	})
+}
+
+func TestABackupIsDueWhenTheTokenHasChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var token atomic.Value
+		var leads atomic.Bool
+		s := &Schedule{
+			Storage: backupset.Directory(t.TempDir()), Interval: time.Hour, Keep: 9, Leads: leads.Load, Now: time.Now,
+			Token: func() string { return token.Load().(string) }, Failed: func(err error) { t.Error(err) },
+			Write: func(_ context.Context, w io.Writer, _ backupset.Base) error {
+				a, manifest := &archiveWriter{tar: tar.NewWriter(w), sum: newChecksum()}, `{"token_fingerprint":"`+token.Load().(string)+`"}`
+				return errors.Join(a.addText(formatEntry, ""), a.addText(manifestEntry, manifest), a.addText(endEntry, ""), a.tar.Close())
+			},
+		}
+		token.Store("")
+		go s.Run(t.Context(), "c")
+		for _, step := range []struct {
+			token   string
+			leads   bool
+			backups int
+		}{{"a", true, 1}, {"b", true, 2}, {"b", false, 2}, {"b", true, 2}, {"c", false, 2}, {"c", true, 3}} {
+			token.Store(step.token)
+			leads.Store(step.leads)
+			time.Sleep(time.Minute + time.Millisecond)
+			names, err := s.Storage.List(t.Context(), "yr-")
+			require.NoError(t, err)
+			require.Len(t, names, step.backups, step)
+		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -23,7 +24,7 @@ const (
 	partBytes = 16 << 20
 )
 
-// Bucket is a backupset.Storage in an S3-compatible store.
+// Bucket is a backupset.Storage in an S3-compatible store. Its uploads have a checksum, which Object Lock requires.
 type Bucket struct {
 	core      minio.Core
 	transport *http.Transport
@@ -70,7 +71,8 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 		}
 		w.CloseWithError(err)
 	}()
-	_, err := b.core.Client.PutObject(ctx, b.name, bucketFolder+name, r, -1, minio.PutObjectOptions{PartSize: partBytes, ContentType: "application/x-tar"})
+	_, err := b.core.Client.PutObject(ctx, b.name, bucketFolder+name, r, -1,
+		minio.PutObjectOptions{PartSize: partBytes, ContentType: "application/x-tar", SendContentMd5: true})
 	_ = r.Close()
 	<-written
 	return b.failed(err)
@@ -79,7 +81,7 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 // PutBytes implements Storage.
 func (b *Bucket) PutBytes(ctx context.Context, name string, contents []byte) error {
 	_, err := b.core.Client.PutObject(ctx, b.name, bucketFolder+name, bytes.NewReader(contents), int64(len(contents)),
-		minio.PutObjectOptions{})
+		minio.PutObjectOptions{SendContentMd5: true})
 	return b.failed(err)
 }
 
@@ -90,12 +92,21 @@ func (b *Bucket) Open(ctx context.Context, name string) (io.ReadSeekCloser, erro
 }
 
 // List implements Storage.
-func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err error) {
+func (b *Bucket) List(ctx context.Context, prefix string) ([]string, error) {
+	return b.list(ctx, prefix)
+}
+
+// ListReadable implements Storage. It leaves out the storage classes of S3 and OBS that need a restore before a read.
+func (b *Bucket) ListReadable(ctx context.Context, prefix string) ([]string, error) {
+	return b.list(ctx, prefix, "GLACIER", "DEEP_ARCHIVE", "COLD")
+}
+
+func (b *Bucket) list(ctx context.Context, prefix string, exceptClasses ...string) (names []string, _ error) {
 	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: bucketFolder + prefix}) {
 		if o.Err != nil {
 			return nil, b.failed(o.Err)
 		}
-		if !strings.HasSuffix(o.Key, "/") {
+		if !strings.HasSuffix(o.Key, "/") && !slices.Contains(exceptClasses, o.StorageClass) {
 			names = append(names, strings.TrimPrefix(o.Key, bucketFolder))
 		}
 	}

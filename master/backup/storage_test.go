@@ -20,9 +20,11 @@ import (
 )
 
 // multipartStore is as much of S3 as backups need. An upload's ID is its key, and its parts arrive in order.
+// Like a bucket with Object Lock, it refuses an upload without a checksum.
 type multipartStore struct {
 	mu               sync.Mutex
 	objects, uploads map[string][]byte
+	classes          map[string]string // of the objects that a lifecycle rule has moved
 }
 
 func (s *multipartStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -30,6 +32,8 @@ func (s *multipartStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.mu.Unlock()
 	key, query := strings.TrimPrefix(r.URL.Path, "/bucket/"), r.URL.Query()
 	switch {
+	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "":
+		w.WriteHeader(http.StatusBadRequest)
 	case r.Method == http.MethodGet && query.Has("uploads"):
 		var result minio.ListMultipartUploadsResult
 		for key := range s.uploads {
@@ -42,12 +46,13 @@ func (s *multipartStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("ETag", `"1"`)
 		http.ServeContent(w, r, key, time.Unix(1, 0), bytes.NewReader(s.objects[key]))
 	case r.Method == http.MethodPut && !query.Has("uploadId"):
+		delete(s.classes, key)
 		s.objects[key], _ = io.ReadAll(httputil.NewChunkedReader(r.Body))
 	case r.Method == http.MethodGet:
 		fmt.Fprint(w, "<ListBucketResult>")
 		for key := range s.objects {
 			if rest, ok := strings.CutPrefix(key, query.Get("prefix")); ok && !strings.Contains(rest, "/") {
-				fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", key)
+				fmt.Fprintf(w, "<Contents><Key>%s</Key><StorageClass>%s</StorageClass></Contents>", key, s.classes[key])
 			}
 		}
 		fmt.Fprint(w, "</ListBucketResult>")

@@ -25,6 +25,9 @@ var (
 	chunkName = regexp.MustCompile(`^[0-9a-f]{32}$`)
 )
 
+// KeyPurpose is the purpose for which a Key is derived from the key of the records.
+const KeyPurpose = "lasting folders"
+
 // Key is a secret of the cluster.
 type Key []byte
 
@@ -83,33 +86,39 @@ func ReadChunk(name string, r io.Reader) ([]byte, error) {
 	return stored, nil
 }
 
-// Joined reads the decrypted content of chunks in a directory.
-type Joined struct {
-	Dir   Directory
-	Names []string // the chunks that are not read yet
-	Keys  []Key    // the cluster's present and former ones
+// guardName is the name of the chunk that GuardChunk returns.
+const guardName = "00000000000000000000000000000000"
+
+// GuardChunk returns a chunk that no application needs, and that stays in the archive also in a Set.
+func GuardChunk() (name string, stored []byte) { return guardName, checksum(guardName, nil) }
+
+// joined reads the decrypted content of chunks.
+type joined struct {
+	from  ChunkSource
+	names []string // the chunks that are not read yet
+	keys  []Key
 
 	current bytes.Reader
 }
 
-func (j *Joined) Read(p []byte) (int, error) {
-	if j.current.Len() == 0 && len(j.Names) > 0 {
-		content, err := j.decrypt(j.Names[0])
+func (j *joined) Read(p []byte) (int, error) {
+	if j.current.Len() == 0 && len(j.names) > 0 {
+		content, err := j.decrypt(j.names[0])
 		if err != nil {
 			return 0, err
 		}
-		j.Names = j.Names[1:]
+		j.names = j.names[1:]
 		j.current.Reset(content)
 	}
 	return j.current.Read(p)
 }
 
-func (j *Joined) decrypt(name string) ([]byte, error) {
-	stored, err := j.Dir.ReadChunk(name)
+func (j *joined) decrypt(name string) ([]byte, error) {
+	stored, err := j.from.ReadChunk(name)
 	if err != nil {
 		return nil, err
 	}
-	for _, k := range j.Keys {
+	for _, k := range j.keys {
 		if frame, err := k.cipher(name).Open(nil, nil, stored[:len(stored)-crc32.Size], nil); err == nil {
 			return chunking.Decompress(frame)
 		}

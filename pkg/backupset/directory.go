@@ -21,6 +21,8 @@ type Storage interface {
 	Open(ctx context.Context, name string) (io.ReadSeekCloser, error)
 	// List returns the files whose names have a prefix, and no slash after it.
 	List(ctx context.Context, prefix string) (names []string, err error)
+	// ListReadable is like List, without the files that a bucket has moved to an archive.
+	ListReadable(ctx context.Context, prefix string) (names []string, err error)
 	Remove(ctx context.Context, name string) error
 	// Sweep removes what interrupted calls of Put have left.
 	Sweep(ctx context.Context, prefix string) error
@@ -67,6 +69,11 @@ func (d Directory) List(_ context.Context, prefix string) (names []string, err e
 		}
 	}
 	return names, err
+}
+
+// ListReadable implements Storage.
+func (d Directory) ListReadable(ctx context.Context, prefix string) ([]string, error) {
+	return d.List(ctx, prefix)
 }
 
 // Remove implements Storage.

@@ -30,7 +30,7 @@ const MaxIndexBytes = 256 << 20
 
 // IncompleteAdvice says how to get a complete backup again.
 const IncompleteAdvice = "start the node or correct the file that is named; if the node is lost for good, " +
-	"remove its applications, or move them with `yr apps relocate --no-copy`"
+	"restore its applications on another with `yr apps restore --to`, or remove them"
 
 // Index lists the lasting folders of a backup.
 type Index struct {

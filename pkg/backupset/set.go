@@ -147,7 +147,7 @@ func (a *Added) separate(r io.Reader, w io.Writer, put func(name string, stored 
 			return err
 		}
 		a.Bytes += h.Size
-		if name, isChunk := strings.CutPrefix(h.Name, ChunkPrefix); isChunk {
+		if name, isChunk := strings.CutPrefix(h.Name, ChunkPrefix); isChunk && name != guardName {
 			stored, err := ReadChunk(name, from)
 			if err != nil {
 				return err
@@ -175,8 +175,12 @@ func (c chunkSet) lacksPartOf(s filetree.Segment) bool {
 	return slices.ContainsFunc(s.Names, func(name string) bool { return !c[name] })
 }
 
+// stored returns the chunks that can be read. The next backup stores the others again.
 func (s Set) stored(ctx context.Context) (chunkSet, error) {
-	names, err := s.Storage.List(ctx, s.Folder()+"/")
+	return chunksOf(s.Storage.ListReadable(ctx, s.Folder()+"/"))
+}
+
+func chunksOf(names []string, err error) (chunkSet, error) {
 	stored := chunkSet{}
 	for _, name := range names {
 		stored[path.Base(name)] = true
@@ -184,18 +188,33 @@ func (s Set) stored(ctx context.Context) (chunkSet, error) {
 	return stored, err
 }
 
+// Lacking returns the applications of a backup that need a chunk which is missing or archived. It reads no chunk.
+func (s Set) Lacking(ctx context.Context, x *Index) (lacking []Application, _ error) {
+	if x == nil || len(x.Applications) == 0 {
+		return nil, nil
+	}
+	stored, err := s.stored(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range x.Applications {
+		if slices.ContainsFunc(a.Segments, stored.lacksPartOf) {
+			lacking = append(lacking, a)
+		}
+	}
+	return lacking, nil
+}
+
 func (s Set) checkComplete(ctx context.Context, x *Index) error {
 	if x == nil || len(x.Applications) == 0 {
 		return nil
 	}
-	stored, err := s.stored(ctx)
+	lacking, err := s.Lacking(ctx, x)
 	if err != nil {
 		return err
 	}
-	for _, a := range x.Applications {
-		if slices.ContainsFunc(a.Segments, stored.lacksPartOf) {
-			return fmt.Errorf("chunks of %v were deleted from %s during the backup; try again", a, s.Folder())
-		}
+	if len(lacking) > 0 {
+		return fmt.Errorf("chunks of %v were deleted or archived in %s during the backup; try again", lacking[0], s.Folder())
 	}
 	return s.checkWriter()
 }
@@ -244,7 +263,7 @@ func (s Set) index(ctx context.Context, name string) (*Index, error) {
 
 // Prune removes the chunks that no archive in the storage needs. An archive that was renamed keeps its chunks.
 func (s Set) Prune(ctx context.Context) error {
-	unused, err := s.stored(ctx)
+	unused, err := chunksOf(s.Storage.List(ctx, s.Folder()+"/"))
 	if err != nil || len(unused) == 0 {
 		return err
 	}

@@ -149,6 +149,18 @@ func (s *Service) PrepareBackup(ctx context.Context) error {
 	if err := s.followChangedToken(ctx, finished); err != nil {
 		return err
 	}
+	return s.CheckNoRotation(ctx)
+}
+
+// AwaitRotation returns when no rotation runs, or when one has taken longer than `yr credentials rotate` waits.
+func (s *Service) AwaitRotation(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, credential.RotateTimeout)
+	defer cancel()
+	_ = s.awaitRest(ctx)
+}
+
+// CheckNoRotation fails a backup during a rotation.
+func (s *Service) CheckNoRotation(ctx context.Context) error {
 	r, err := s.readRotation(ctx)
 	if r.isRunning() {
 		return yr.E("back up", yr.Communication, "the credentials are being rotated (%s); try again afterwards", r.progress())

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 
@@ -25,7 +26,8 @@ type bucket struct {
 	core      minio.Core
 	transport *http.Transport
 	name      string
-	area      string // with its slash
+	area      string       // with its slash
+	needsMD5  *atomic.Bool // the store has refused an upload without a checksum, as it does under Object Lock
 }
 
 // newBucket makes no request.
@@ -42,7 +44,7 @@ func newBucket(o config.Bucket) (*bucket, error) {
 	if err != nil {
 		return nil, yr.E(op, yr.ParamInvalid, "%v; ds_worker.args.obs_endpoint is HOST or HOST:PORT", err)
 	}
-	return &bucket{core: minio.Core{Client: client}, transport: transport, name: o.Name}, nil
+	return &bucket{core: minio.Core{Client: client}, transport: transport, name: o.Name, needsMD5: new(atomic.Bool)}, nil
 }
 
 func (b *bucket) String() string {
@@ -69,7 +71,7 @@ func (b *bucket) writeOwner(ctx context.Context, area string, text []byte, first
 	if first {
 		opt.SetMatchETagExcept("*")
 	}
-	_, err := b.core.Client.PutObject(ctx, b.name, area+"/"+ownerFile, bytes.NewReader(text), int64(len(text)), opt)
+	err := b.put(ctx, area+"/"+ownerFile, io.NewSectionReader(bytes.NewReader(text), 0, int64(len(text))), opt)
 	if first {
 		switch minio.ToErrorResponse(err).StatusCode {
 		case http.StatusPreconditionFailed, http.StatusConflict:
@@ -91,9 +93,28 @@ func (b *bucket) prefix(slot yr.Slot, name string) string {
 }
 
 func (b *bucket) write(ctx context.Context, slot yr.Slot, name string, version uint64, from *io.SectionReader) error {
-	_, err := b.core.Client.PutObject(ctx, b.name, b.prefix(slot, name)+versionName(version), from, from.Size(),
-		minio.PutObjectOptions{ContentType: "application/octet-stream"})
-	return b.failed(err)
+	opt := minio.PutObjectOptions{ContentType: "application/octet-stream"}
+	return b.failed(b.put(ctx, b.prefix(slot, name)+versionName(version), from, opt))
+}
+
+// put sends a checksum only to a store that needs one, because with it the parts of a large value go one at a time.
+func (b *bucket) put(ctx context.Context, path string, from *io.SectionReader, opt minio.PutObjectOptions) error {
+	upload := func(withMD5 bool) error {
+		opt.SendContentMd5 = withMD5
+		_, err := b.core.Client.PutObject(ctx, b.name, path, io.NewSectionReader(from, 0, from.Size()), from.Size(), opt)
+		return err
+	}
+	if b.needsMD5.Load() {
+		return upload(true)
+	}
+	err := upload(false)
+	if refusal := minio.ToErrorResponse(err); refusal.StatusCode != http.StatusBadRequest || refusal.Code == "RequestTimeout" {
+		return err
+	}
+	if err = upload(true); err == nil {
+		b.needsMD5.Store(true)
+	}
+	return err
 }
 
 func (b *bucket) open(ctx context.Context, slot yr.Slot, name string, version uint64, most int64) (kept, error) {

@@ -63,3 +63,20 @@ func TestALargeValueGoesToABucketInParts(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, got == value)
 }
+
+func TestABucketWithObjectLockGetsChecksums(t *testing.T) {
+	server, refused := newS3(t), 0
+	server.refuse = func(r *http.Request) int {
+		if r.Method != http.MethodPut || r.Header.Get("Content-MD5") != "" {
+			return 0
+		}
+		refused++
+		return http.StatusBadRequest
+	}
+	l := openBucket(t, server)
+	for name, value := range map[string]string{"small": "v", "in parts": strings.Repeat("v", 17<<20)} {
+		put(t, l, key(name), 1, value)
+		reads(t, l, key(name), 1, value)
+	}
+	require.Equal(t, 1, refused, "the first refusal is remembered")
+}

@@ -28,6 +28,8 @@ pytestmark = pytest.mark.skipif(not SITE.exists(), reason="the manual's site is 
         ("How do I add a machine to the cluster?", "nodes", "--join"),
         ("How do I give a team four GPUs?", "security", "max_gpus=4"),
         ("Why does my service answer 503?", "services", "150430"),
+        ("How large must the masters' disks be?", "production", "three times"),
+        ("What fails when a certificate expires?", "security", "yr cert renew"),
     ],
 )
 def test_the_first_page_found_has_the_answer(tab, question, page, answer):

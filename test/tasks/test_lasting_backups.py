@@ -164,6 +164,76 @@ def test_a_restore_on_an_empty_machine_brings_the_sites_back(machine: Machines, 
     assert new.call() == ["new", 5]
 
 
+def test_one_applications_files_are_restored_alone(machine: Machines, top: Path) -> None:
+    a, file, folder = machine("a").boot(), top / "yr.tar", top / "backups"
+    b, c = machine("b").boot(join=a), machine("c").boot(join=a)
+    a.deploy(on="b")
+    a.deploy("--tenant", "team", on="a")
+    assert [a.call(), a.call(tenant="team")] == [["b", 1], ["a", 1]]
+    (b.files() / "media/photo").write_bytes(os.urandom(4_000_000))
+    (b.files() / "media/zeros").write_bytes(bytes(5_000_000))  # one chunk, several times
+    saved = listing(b.files() / "media")
+    a.yr("backup", file)
+    a.yr("backup", f"{folder}/")
+    old_token = shutil.copy(a.data / "token", top)
+    a.yr("credentials", "rotate")
+    assert [a.call(), a.call(tenant="team")] == [["b", 2], ["a", 2]]
+
+    def restore(backup: Path, *more: object, status: int = 0) -> str:
+        return a.said("apps", "restore", "shop", "--from", backup, *more, status=status)
+
+    assert "needs another token" in restore(file, "--into", top / "files", "--token-file", a.data / "token", status=1)
+    assert not list(top.glob("*files")) + list(top.glob(".yr-*"))
+    restore(file, "--into", top / "files", "--token-file", old_token)
+    assert listing(top / "files/media") == saved
+    assert "exists" in restore(file, "--into", top / "files", "--token-file", old_token, status=1)
+    assert "it has those of [application shop, " in restore(file, "--tenant", "other", status=1)
+    assert "absent, not ready" in restore(file, "--to", "nowhere", status=1)
+    developer = a.yr("token", "create", "--tenant", "team", "--role", "developer").strip()
+    address = json.loads(a.yr("nodes", "-o", "json"))[0]["address"]
+    assert "needs the cluster's token" in restore(file, "--address", address, "--token", developer, status=1)
+
+    chunk = max(folder.glob("lasting-*/*"), key=os.path.getsize)
+    chunk.rename(top / "chunk")
+    assert "lack a chunk" in restore(newest(folder), status=1)
+    assert a.call() == ["b", 3]
+    (top / "chunk").rename(chunk)
+
+    assert "the former working directory is now" in restore(newest(folder))
+    assert listing(b.files() / "media") == saved
+    assert list(b.files().parent.glob("shop.former-*/media/order3"))
+    assert [a.call(), a.call(TASK), a.call(tenant="team")] == [["b", 2], ["b", 3], ["a", 3]]
+    restore(file, "--tenant", "team", "--to", "c")
+    assert a.call("[order(), os.stat('media/order1').st_uid == os.getuid()]", "team") == [["c", 2], True]
+
+    b.stop("--no-handover")
+    assert "name another with --to" in restore(file, status=1)
+    assert "remove lasting-node" in restore(file, "--to", "c")
+    assert listing(c.files() / "media") == saved
+    assert a.call() == ["c", 2]
+
+    other = machine("other").boot()
+    other.deploy()
+    assert "another cluster took it" in other.said("apps", "restore", "shop", "--from", file, status=1)
+
+
+def test_a_backup_names_its_token_and_a_rotation_makes_a_new_one_due(machine: Machines, top: Path) -> None:
+    folder, schedule = top / "scheduled", {"backup.dir": top / "scheduled"}
+    a = machine("a").boot(None, None, **schedule)
+    until(lambda: list(folder.glob("yr-*.tar")))
+    first, old_token = newest(folder), shutil.copy(a.data / "token", top)
+    assert "the token with the fingerprint" in a.yr("backup", "verify", first, "--token-file", old_token)
+
+    a.yr("credentials", "rotate")
+    assert "needs another token" in a.yr("backup", "verify", first, "--token-file", a.data / "token", fails=True)
+    until(lambda: newest(folder) != first)
+    a.yr("backup", "verify", newest(folder), "--token-file", a.data / "token")
+    assert "was verified, and unpacked" in a.said("doctor", "--production", status=1)
+    assert "scheduled backup failed" not in a.log()
+    newest(folder).unlink()
+    assert f"{first.name} needs a former token" in a.said("doctor", "--production", status=1)
+
+
 def test_an_incomplete_backup_fails_and_replaces_nothing(machine: Machines, top: Path) -> None:
     file, rest, folder = top / "yr.tar", top / "yr.tar.incomplete", top / "manual"
     schedule: dict[str, Any] = {"backup.dir": top / "scheduled", "backup.interval_seconds": 1, "backup.keep": 1}

@@ -103,6 +103,7 @@ COMMANDS = {
     **{f"apps {verb}": ["H", "shop"] for verb in ["history", "move", "show"]},
     "apps list": [""],
     **{f"apps {verb}": ["H"] for verb in ["relocate", "remove", "rollback"]},
+    "apps restore": ["H --from H", "shop --from H --into H --token H"],
     "apps run": ["--app H true"],
     "secrets": ["H"],
     "secrets list": ["--app H"],

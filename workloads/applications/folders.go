@@ -58,6 +58,7 @@ type Folders struct {
 	serving   sync.WaitGroup
 	holding   sync.Mutex // held while a file in heldDir is created, or is compared with the records and removed
 	transfers sync.Map   // the io.Writer of each copy that this node receives, by a random name
+	uploads   sync.Map   // the io.Reader of each excerpt of a backup that a client sends, by a random name
 	staging   sync.Map   // the IDs whose files this node is unpacking
 	restoring sync.Map   // the IDs whose files a restore has still to unpack
 }
@@ -74,10 +75,13 @@ type folderRequest struct {
 	Fetch   yr.Node // copy the working directory from that node, which is held afterwards
 	Send    *sendRequest
 	Deliver *delivery
+	Unpack  *unpackRequest // replace the working directory with an excerpt of a backup
+	Pull    string         // return the next part of this upload
 }
 
 type folderResponse struct {
 	Aside string // where a working directory was set aside
+	Data  []byte // for Pull
 }
 
 // Open starts answering other nodes.
@@ -154,8 +158,8 @@ func (f *Folders) handle(ctx context.Context, req *folderRequest) (resp folderRe
 		err = f.create(id)
 	case req.Check:
 		if f.lacks(id) {
-			err = id.errorf(yr.ParamInvalid, "node %s lacks %s; copy the files there, or create that folder to begin "+
-				"without files", f.Member.Node, f.workingDir(id))
+			err = id.errorf(yr.ParamInvalid, "node %s lacks %s; use `yr apps restore`, copy the files there, "+
+				"or create that folder to begin without files", f.Member.Node, f.workingDir(id))
 		}
 	case req.Hold:
 		err = f.hold(ctx, id)
@@ -169,6 +173,10 @@ func (f *Folders) handle(ctx context.Context, req *folderRequest) (resp folderRe
 		err = f.send(ctx, id, req.Send)
 	case req.Deliver != nil:
 		err = f.deliver(req.Deliver)
+	case req.Unpack != nil:
+		resp.Aside, err = f.unpackExcerpt(ctx, id, req.Unpack)
+	case req.Pull != "":
+		resp.Data, err = f.pull(req.Pull)
 	default:
 		err = id.errorf(yr.VersionMismatch, "node %s does not know this request; upgrade it", f.Member.Node)
 	}
@@ -235,10 +243,10 @@ func (f *Folders) Admit(ctx context.Context, s *pool.Spec) error {
 	case intentErr != nil || err != nil:
 		return id.errorf(yr.ResourceNotEnough, "the masters do not say which node has its lasting folders; see `yr health`")
 	case in.Relocating || !isHere && own <= current.Number:
-		return id.errorf(yr.ResourceNotEnough, "its lasting folders are moving to another node")
+		return id.errorf(yr.ResourceNotEnough, "its lasting folders are moving to another node, or being restored")
 	case isHere && len(current.Manifest.Lasting) > 0 && f.lacks(id):
-		return id.errorf(yr.DiskFailed, "its lasting folders are missing, because node %s lacks %s; copy the files there, "+
-			"or create that folder to begin without files", f.Member.Node, f.workingDir(id))
+		return id.errorf(yr.DiskFailed, "its lasting folders are missing, because node %s lacks %s; "+
+			"use `yr apps restore`, copy the files there, or create that folder to begin without files", f.Member.Node, f.workingDir(id))
 	}
 	_ = os.Remove(f.heldFile(id)) // on failure, the next worker asks again
 	return nil

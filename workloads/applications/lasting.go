@@ -104,7 +104,7 @@ func (r *rollout) chooseNode(ctx context.Context, nodes []yr.NodeView) error {
 			"lasting-node is %q, which is absent or a machine of a pool; see `yr nodes`", r.next.Node)
 	case !isUsable:
 		return r.id.errorf(yr.ResourceConfigError, "its lasting folders are in %s, which is absent or a machine of a pool; "+
-			"start that node, or copy the files to a permanent node and run `%s --no-copy`",
+			"start that node, use `yr apps restore --to`, or copy the files to a permanent node and run `%s --no-copy`",
 			r.next.filesPlace(), r.id.relocateCommand("NODE"))
 	case r.old.Node == "":
 		r.notef("the lasting folders are in %s, where all parts run", r.next.filesPlace())

@@ -81,7 +81,7 @@ func (c *change) moveFiles(ctx context.Context, current *release, req appspec.Re
 	sourceIsDown := errors.Is(err, core.InstanceNotFound)
 	if sourceIsDown && !req.NoCopy {
 		return "", c.id.errorf(core.ResourceConfigError,
-			"that node is down or absent; start it, or copy the files yourself and add --no-copy")
+			"that node is down or absent; start it, use `yr apps restore --to`, or copy the files yourself and add --no-copy")
 	}
 	if err := c.checkTarget(ctx, *current, req.To); err != nil {
 		return "", err

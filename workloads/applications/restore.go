@@ -74,10 +74,11 @@ func (a *Applications) restore(ctx context.Context, l lastingFolders, copied bac
 			return err
 		}
 	case l.node != self:
-		warnf("its lasting folders were not restored, so it is down until node %s joins. Or copy the files to %s, "+
-			"and run `%s --no-copy`", l.node, f.workingDir(l.ID), l.relocateCommand(self))
+		warnf("its lasting folders were not restored, so it is down until node %s joins. Or use `yr apps restore`, "+
+			"or copy the files to %s, and run `%s --no-copy`", l.node, f.workingDir(l.ID), l.relocateCommand(self))
 	case f.lacks(l.ID):
-		warnf("its lasting folders were not restored, so it is down until you copy the files to %s", f.workingDir(l.ID))
+		warnf("its lasting folders were not restored, so it is down until you use `yr apps restore`, "+
+			"or copy the files to %s", f.workingDir(l.ID))
 	}
 	return backupset.Directory(f.restoredDir()).PutBytes(ctx, done, nil)
 }
@@ -89,11 +90,8 @@ func (f *Folders) unpack(ctx context.Context, l lastingFolders, copied backupset
 		return err
 	}
 	return f.withStaging(l.ID, func(target *filetree.Target) error {
-		for _, s := range copied.Segments {
-			_, err := target.Extract(&backupset.Joined{Dir: backupset.Directory(f.restoredDir()), Names: s.Names, Keys: keys})
-			if err := errors.Join(err, ctx.Err()); err != nil {
-				return err
-			}
+		if err := copied.Extract(ctx, backupset.Directory(f.restoredDir()), keys, target.Extract); err != nil {
+			return err
 		}
 		if err := target.Finish(); err != nil {
 			return err

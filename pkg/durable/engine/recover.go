@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"yr/pkg/disk"
@@ -40,6 +41,21 @@ func Unpack(r io.Reader, group uint32, dir string) error {
 		return err
 	}
 	return errors.Join(os.WriteFile(filepath.Join(dir, unpackedFile), nil, 0o600), disk.SyncDir(dir))
+}
+
+// ReadUnpacked returns the value of one record in a directory that Unpack has written. It changes nothing.
+func ReadUnpacked(dir string, group uint32, key string) (value []byte, found bool, _ error) {
+	ignore := func(error) {} // the read fails too
+	db, err := openTables(filepath.Join(dir, tablesPart), tableOptions{fs: vfs.Default, memTable: memTableBytes, readOnly: true, broken: ignore})
+	if err != nil {
+		return nil, false, err
+	}
+	defer func() { _ = db.Close() }()
+	record, found, err := newMachine(db, group).read(key)
+	if err == nil && record.large {
+		record.value, err = os.ReadFile(filepath.Join(dir, blobsPart, record.sum.String()))
+	}
+	return record.value, found && err == nil, err
 }
 
 // unpackedFile marks tables that come from a backup, until Recover has begun their log. No other tables may lack a log.
