@@ -120,6 +120,7 @@ func startOnce(ctx context.Context, opt StartOptions, out *Output) (*Started, er
 		}
 		return nil, fmt.Errorf("%w\nThe log is %s", err, dir.DaemonLog())
 	}
+	warnOfDroppedTLS(settings, out)
 	for _, w := range greeting.Warnings {
 		out.Warnf("%s", w)
 	}
@@ -167,7 +168,7 @@ func (opt *StartOptions) draft(ctx context.Context, out *Output) (plan *session.
 		return nil, nil, nil, err
 	}
 	if err = resolveIdentity(ctx, &settings); err == nil {
-		err = opt.issueCertificate(&settings, out)
+		err = opt.issueCertificate(&settings)
 	}
 	if err == nil {
 		plan = &session.Plan{

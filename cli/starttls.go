@@ -22,16 +22,13 @@ const tlsDir = datadir.TLSDir
 
 // issueCertificate turns TLS on if --tls, the token or the edition asks for it.
 // Configured certificates take precedence.
-func (opt *StartOptions) issueCertificate(s *config.Settings, out *Output) error {
+func (opt *StartOptions) issueCertificate(s *config.Settings) error {
 	dir := filepath.Join(s.DataDir, tlsDir)
 	tokenAsks := certs.RequiresTLS(s.Token) && !opt.Temporary && !opt.DataService
 	switch {
 	case s.TLS.Enabled:
 		return nil
 	case !s.TLSFromToken && !tokenAsks:
-		if exists(dir) {
-			out.Warnf("this node ran with --tls before, and now starts without encryption; add --tls, or delete %s", dir)
-		}
 		return nil
 	case s.TLS.Named:
 		return yr.E("start", yr.ParamInvalid, "the edition, --tls or the token asks for certificates from the token, but "+
@@ -47,6 +44,13 @@ func (opt *StartOptions) issueCertificate(s *config.Settings, out *Output) error
 	}
 	opt.Config, err = opt.Config.UseTokenFiles(s, files)
 	return err
+}
+
+// warnOfDroppedTLS is for a start that has succeeded, because one that fails may repeat itself with TLS.
+func warnOfDroppedTLS(s *config.Settings, out *Output) {
+	if dir := filepath.Join(s.DataDir, tlsDir); !s.TLS.Enabled && exists(dir) {
+		out.Warnf("this node ran with --tls before, and now starts without encryption; add --tls, or delete %s", dir)
+	}
 }
 
 // ownHosts lists the names by which clients that compare host names, such as curl, may reach this node.
