@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -50,6 +52,23 @@ func (f tenantFiles) markFile() string {
 	return filepath.Join(dir, removalMarks, fmt.Sprint(f.tenant, "+", f.removed.UnixNano()))
 }
 
+// markedRemovals returns the time of each name's last removal from the shared lasting folders.
+func (d *Daemon) markedRemovals() map[yr.Tenant]time.Time {
+	times := map[yr.Tenant]time.Time{}
+	anyMark := tenantFiles{d: d}.markFile()
+	if anyMark == "" {
+		return times
+	}
+	marks, _ := os.ReadDir(filepath.Dir(anyMark)) // it is missing until the first removal
+	for _, mark := range marks {                  // the later times of a name come last
+		name, digits, _ := strings.Cut(mark.Name(), "+")
+		if nanoseconds, err := strconv.ParseInt(digits, 10, 64); err == nil {
+			times[yr.Tenant(name)] = time.Unix(0, nanoseconds)
+		}
+	}
+	return times
+}
+
 // isMarked reports whether a node has deleted the shared lasting folders already. Those that exist are a later tenant's.
 func (f tenantFiles) isMarked() (bool, error) {
 	_, err := os.Lstat(f.markFile())
@@ -68,16 +87,23 @@ func (f tenantFiles) mark() error {
 	return errors.Join(disk.MakeDir(dir), os.WriteFile(path, nil, 0o600), disk.SyncDir(dir))
 }
 
-// changedAfter returns a file of the tenant that has changed after a time, or "". It leaves out caches.
-func (f tenantFiles) changedAfter(since time.Time) (found string) {
-	dirs := f.streams
-	if l := f.d.launcher; f.hasWorkers() {
-		dirs = slices.Concat(dirs, l.PrivateDirs(f.tenant), l.Layers().DirsOf(f.tenant))
-		if marked, _ := f.isMarked(); !marked { // remove reports the error
-			dirs = append(dirs, l.TenantDir(f.tenant))
-		}
+// dirs leaves out caches and logs.
+func (f tenantFiles) dirs(withLasting bool) []string {
+	if !f.hasWorkers() {
+		return f.streams
 	}
-	for _, dir := range dirs {
+	l := f.d.launcher
+	dirs := slices.Concat(f.streams, l.PrivateDirs(f.tenant), l.Layers().DirsOf(f.tenant))
+	if withLasting {
+		dirs = append(dirs, l.TenantDir(f.tenant))
+	}
+	return dirs
+}
+
+// changedAfter returns a file of the tenant that has changed after a time, or "".
+func (f tenantFiles) changedAfter(since time.Time) (found string) {
+	marked, _ := f.isMarked() // remove reports the error
+	for _, dir := range f.dirs(!marked) {
 		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 			var st syscall.Stat_t
 			if found == "" && syscall.Lstat(path, &st) == nil && time.Unix(st.Ctim.Unix()).After(since) {
@@ -125,12 +151,19 @@ func (f tenantFiles) closeConnections() error {
 // remove ends the leftover processes of the tenant, and deletes its copies of code, environments, shared and lasting
 // folders, home, disks of sandboxes and workers' logs. Its workers must have ended. It can be repeated after a failure.
 func (f tenantFiles) remove(ctx context.Context) error {
-	d := f.d
 	marked, err := f.isMarked()
+	if err == nil {
+		err = f.removeAll(ctx, marked)
+	}
 	if err != nil {
 		return err
 	}
-	err = f.closeConnections()
+	return f.mark()
+}
+
+func (f tenantFiles) removeAll(ctx context.Context, keepLasting bool) error {
+	d := f.d
+	err := f.closeConnections()
 	for _, dir := range f.streams {
 		err = errors.Join(err, journal.RemoveDirectory(dir))
 	}
@@ -141,10 +174,38 @@ func (f tenantFiles) remove(ctx context.Context) error {
 	for _, dir := range d.earlierSessions() {
 		logs = append(logs, session.Dir{Path: dir}.Logs())
 	}
-	err = errors.Join(err, d.launcher.RemoveTenant(ctx, f.tenant, logs, marked),
+	return errors.Join(err, d.launcher.RemoveTenant(ctx, f.tenant, logs, keepLasting),
 		d.launcher.Layers().RemoveTenant(f.tenant), d.packages.RemoveCopies(f.tenant))
+}
+
+// setAside moves the files that are later than the removal out of every tenant's reach, and returns where they are.
+// It deletes caches and logs. Of the nodes that share lasting folders, only the first moves those.
+func (f tenantFiles) setAside(ctx context.Context) (places []string, _ error) {
+	marked, err := f.isMarked()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return f.mark()
+	namesByParent := map[string][]string{}
+	for _, dir := range f.dirs(marked || f.markFile() == "") {
+		parent := f.d.plan.Settings.DataDir
+		name, isInside := strings.CutPrefix(dir, parent+string(filepath.Separator))
+		if !isInside {
+			parent, name = filepath.Split(dir)
+		}
+		namesByParent[parent] = append(namesByParent[parent], name)
+	}
+	for parent, names := range namesByParent {
+		aside, err := datadir.SetAside(parent, names...)
+		if err != nil {
+			return nil, err
+		}
+		if aside != "" {
+			places = append(places, aside)
+		}
+	}
+	f.streams = nil
+	if err = f.removeAll(ctx, true); err == nil && marked {
+		err = os.Remove(f.markFile())
+	}
+	return places, err
 }

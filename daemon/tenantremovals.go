@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"yr/pkg/disk"
@@ -75,6 +76,10 @@ func (t *tenantRemovals) save(removals map[yr.Tenant]time.Time) error {
 	next.Cluster, next.Times = t.d.peers.Cluster(), map[yr.Tenant]time.Time{}
 	maps.Copy(next.Times, t.applied.Times)
 	maps.Copy(next.Times, removals)
+	return t.write(next)
+}
+
+func (t *tenantRemovals) write(next appliedRemovals) error {
 	text, err := json.Marshal(next)
 	if err == nil && !t.d.plan.Temporary {
 		err = session.WriteAtomic(t.path(), disk.WithChecksum(text), 0o600)
@@ -189,6 +194,9 @@ func (t *tenantRemovals) open(ctx context.Context, registry *tenants.Registry) e
 		return nil // see afterCrash
 	}
 	missed, err := t.awaitMissed(ctx)
+	if err == nil && !t.followsCluster() {
+		err = t.revertUndone(ctx)
+	}
 	if err == nil && len(missed) > 0 {
 		err = t.applyAtStart(ctx, missed)
 	}
@@ -196,6 +204,43 @@ func (t *tenantRemovals) open(ctx context.Context, registry *tenants.Registry) e
 		t.noteCaughtUp()
 	}
 	return err
+}
+
+// revertUndone handles the removals that this node has applied, and that a restore has undone. The removed tenant is
+// back then, and must not get the files of its successor.
+func (t *tenantRemovals) revertUndone(ctx context.Context) error {
+	known := map[yr.Tenant]time.Time{}
+	if t.d.membership.get().Backup != "" { // the backup may have been restored on a new machine
+		known = t.d.markedRemovals()
+	}
+	maps.Copy(known, t.applied.Times)
+	for tenant, at := range known {
+		mayBeForgotten := t.d.host.WallClock().Sub(at) > tenants.RemovalRetention
+		if mayBeForgotten || !at.After(t.listed.Times[tenant]) {
+			continue
+		}
+		streams, err := t.d.streamDirs()
+		var places []string
+		if err == nil {
+			places, err = tenantFiles{d: t.d, tenant: tenant, removed: at, streams: streams[tenant]}.setAside(ctx)
+		}
+		if err != nil {
+			return yr.E("set aside the files of a later tenant "+string(tenant), yr.DiskFailed,
+				"%v; correct that, or move these files by hand", err)
+		}
+		if len(places) > 0 {
+			t.d.warn("this cluster's data is from before the removal of tenant %s, so the files of the next tenant of that "+
+				"name are now in %s", tenant, strings.Join(places, " and "))
+		}
+		if _, wasApplied := t.applied.Times[tenant]; !wasApplied {
+			continue
+		}
+		t.applied.Times[tenant] = t.listed.Times[tenant]
+		if err := t.write(t.applied); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *tenantRemovals) applyAtStart(ctx context.Context, missed map[yr.Tenant]time.Time) error {

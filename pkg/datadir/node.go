@@ -146,7 +146,9 @@ func SetAside(dir string, names ...string) (aside string, err error) {
 				return "", err
 			}
 		}
-		if err := errors.Join(os.Rename(filepath.Join(dir, name), filepath.Join(aside, name)), disk.SyncDir(aside), disk.SyncDir(dir)); err != nil {
+		from, to := filepath.Join(dir, name), filepath.Join(aside, name)
+		err := errors.Join(disk.MakeDir(filepath.Dir(to)), os.Rename(from, to))
+		if err := errors.Join(err, disk.SyncDir(filepath.Dir(to)), disk.SyncDir(filepath.Dir(from))); err != nil {
 			return aside, err
 		}
 	}

@@ -66,6 +66,17 @@ func (s state) clone() state {
 	return s
 }
 
+// allowWritesOf lets the stores have what the same tenants have written later, but nothing of their successors.
+func (s state) allowWritesOf(later map[string]tenant) {
+	for name, t := range s.tenants {
+		for store, known := range t.stores {
+			if later[name].password == t.password {
+				maps.Copy(known.attempted, later[name].stores[store].attempted)
+			}
+		}
+	}
+}
+
 // life is one run of the test.
 type life struct {
 	state

@@ -208,6 +208,10 @@ func (l *life) checkDoctor(m *machine) {
 	if !l.hasTLS {
 		want = append(want, "tls", "upgrades")
 	}
+	if l.edition == "" {
+		want = append(want, "tokens") // requests from a node's own machine need none
+	}
+	slices.Sort(want)
 	l.awaitProblems(m, want)
 	if l.rand.IntN(4) > 0 {
 		return

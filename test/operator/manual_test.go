@@ -160,7 +160,7 @@ func (l *life) finish(commands []*command, mayFail bool) (printed string) {
 			continue
 		}
 		r := c.program.WaitFor(time.Second)
-		l.t.Logf("%s ends with status %d after %v\n%s", c.node(), r.Code, r.Took.Round(time.Millisecond), r.Out+r.Err)
+		l.t.Logf("%s ends with status %d after %v\n%s", c.node(), r.Code, r.Took.Round(time.Millisecond), c.excerpt(r))
 		if r.Code != 0 && (!mayFail || !isDone.MatchString(r.Err)) {
 			require.True(l.t, mayFail && time.Now().Before(deadline), "%s: %s", c.node(), r)
 			l.begin(c)
@@ -168,9 +168,20 @@ func (l *life) finish(commands []*command, mayFail bool) (printed string) {
 			continue
 		}
 		printed += r.Out + r.Err
+		if c.Binary == l.current {
+			require.NotContains(l.t, r.Err, "without encryption")
+		}
 		l.noteSuccess(c)
 	}
 	return printed
+}
+
+// excerpt leaves out the long report of a start that has succeeded.
+func (c *command) excerpt(r harness.Result) string {
+	if r.Code == 0 && strings.HasPrefix(c.text, "yr start") {
+		return r.Err
+	}
+	return r.Out + r.Err
 }
 
 func (l *life) noteSuccess(c *command) {

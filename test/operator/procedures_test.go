@@ -166,7 +166,7 @@ func (l *life) replaceMaster() {
 func (l *life) giveUpStream(tenant string) {
 	l.eventually("the stream is given up", func() error {
 		r := l.roles["m1"].ask("stream", "delete", durableStream, "--tenant", tenant)
-		if r.Code != 0 && !strings.Contains(r.Err, "NOT_FOUND") {
+		if r.Code != 0 && !strings.Contains(r.Err, "no such stream") {
 			return fmt.Errorf("%s", r)
 		}
 		return nil
@@ -218,6 +218,8 @@ func (l *life) backUp() {
 	before := l.clone()
 	l.client.mu.Unlock()
 	l.follow(l.block("disaster-recovery.md", "Taking backups", 0)...)
+	l.client.close()
+	before.allowWritesOf(l.tenants) // the backup has some of the writes of its time
 	l.saved = &before
 }
 
@@ -246,11 +248,7 @@ func (l *life) restore() {
 func (l *life) restoreOntoMasters() {
 	later := l.tenants
 	l.state = l.saved.clone()
-	for name, t := range l.tenants { // the backup has some of the writes of its time, and a node may have later files
-		for store, known := range t.stores {
-			maps.Copy(known.attempted, later[name].stores[store].attempted)
-		}
-	}
+	l.allowWritesOf(later) // a node may have later files
 	l.giveToken(l.members()...)
 	l.follow(l.block("disaster-recovery.md", "Onto three masters", 0)...)
 	l.follow(l.block("production.md", "Start three masters", 2)[0])

@@ -183,6 +183,33 @@ def test_a_restored_cluster_deletes_only_the_files_of_tenants_that_it_has_remove
     assert cluster.places("text-old") == set() and "apps" in cluster.places("text-shop")
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("shared", [False, True])
+def test_a_tenant_that_a_restore_brings_back_gets_no_file_of_its_successor(cluster: Cluster, shared: bool) -> None:
+    if shared:
+        cluster.options = [f'-sfunction_agent.env.YR_APPS_DIR="{cluster.top}/apps"']
+    cluster.start(master := cluster.master)
+    cluster.start(cluster.away)
+    cluster.deploy("lab", "text-old", on="master")
+    master.yr("backup", cluster.top / "yr.tar")
+    cluster.remove("lab")
+    cluster.deploy("lab", "text-new", on="master")
+    cluster.away.stop()
+    master.stop()
+    master.yr("reset-node")
+    token = master.data / "token"
+    if shared:  # the master has then never seen the removal
+        cluster.master = master = cluster.node("new")
+    master.yr("restore", cluster.top / "yr.tar")
+    for _ in range(2):
+        cluster.start(master, "--token-file", token)
+        cluster.start(cluster.away)
+        assert json.loads(master.yr("invoke", "site/web", "{}", "--tenant", "lab")) == ["text-old"]
+        assert any(cluster.top.glob("**/old-*/**/media/text-new"))
+        cluster.away.stop()
+        master.stop()
+
+
 def test_files_that_were_copied_to_a_new_node_stay(cluster: Cluster) -> None:
     cluster.start(cluster.master)
     cluster.remove("lab")

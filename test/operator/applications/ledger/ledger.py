@@ -1,6 +1,7 @@
 """Keeps a set of numbers in each kind of store. A write returns a receipt, and a read gets the receipts."""
 
 import contextlib
+import functools
 import os
 
 import yr
@@ -25,9 +26,16 @@ def value_of(number):
     return f"{number},".encode() * (30_000 if number % 5 == 0 else 1)
 
 
+@functools.cache
+def keys():
+    client = KVClient()
+    client.init()
+    return client
+
+
 def write(store, number):
     if store == "keys":
-        KVClient().set(f"entry:{number}", value_of(number), WriteMode.DURABLE)
+        keys().set(f"entry:{number}", value_of(number), WriteMode.DURABLE)
     elif store == "actor":
         Book.named("one").add(number)
     elif store == "tasks":
@@ -42,9 +50,8 @@ def write(store, number):
 
 def read(store, receipts):
     if store == "keys":
-        client = KVClient()
-        numbers = [int(key.removeprefix("entry:")) for key in client.list_keys("entry:")]
-        values = client.get([f"entry:{number}" for number in numbers]) if numbers else []
+        numbers = [int(key.removeprefix("entry:")) for key in keys().list_keys("entry:")]
+        values = keys().get([f"entry:{number}" for number in numbers]) if numbers else []
         return [number if value == value_of(number) else -number for number, value in zip(numbers, values)]
     if store == "actor":
         return Book.named("one").numbers()
