@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"yr/agent"
@@ -79,6 +80,14 @@ func (c commands) masterViews(ctx context.Context) ([]voters.View, error) {
 	if err != nil {
 		return nil, err
 	}
+	records, err := m.cluster.Nodes().List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i, n := range nodes { // the leader's table lacks a removal until the node's state changes
+		isDemoted := slices.ContainsFunc(records, func(r cluster.NodeRecord) bool { return r.ID == n.ID && !r.Master })
+		nodes[i].Master = n.Master && !isDemoted
+	}
 	members, err := m.records.Members()
 	return voters.Views(nodes, members), err
 }
@@ -91,7 +100,9 @@ func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 	if err := c.d.masters.voters.Remove(ctx, node, views); err != nil {
 		return err
 	}
-	_ = c.d.client.GiveUp(ctx, node) // refused for a master that still runs; otherwise its timeout gives it up
+	if at := slices.IndexFunc(views, func(v voters.View) bool { return v.Node == node }); at >= 0 {
+		c.giveUpUnlessRunning(ctx, views[at])
+	}
 	if c.d.credentials == nil {
 		return nil
 	}
@@ -99,6 +110,22 @@ func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 		return fmt.Errorf("node %s is no master any more, but keeps its credential; run `yr credentials revoke %[1]s`: %w", node, err)
 	}
 	return nil
+}
+
+// giveUpUnlessRunning waits for a master that has only just failed, because the leader still counts its last heartbeat.
+// If the leader keeps refusing, the node's own timeout gives it up.
+func (c commands) giveUpUnlessRunning(ctx context.Context, removed voters.View) {
+	const patience, interval = 15 * time.Second, 250 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if c.d.client.GiveUp(ctx, removed.Node) == nil || removed.State == yr.NodeLost {
+		return
+	}
+	for !c.d.runs(ctx, removed.Node, removed.Address) && retry.Sleep(ctx, interval) {
+		if c.d.client.GiveUp(ctx, removed.Node) == nil {
+			return
+		}
+	}
 }
 
 func (c commands) Backup(ctx context.Context, w io.Writer, local bool, base backupset.Base) error {

@@ -168,7 +168,7 @@ func (l *life) finish(commands []*command, mayFail bool) (printed string) {
 			continue
 		}
 		printed += r.Out + r.Err
-		if c.Binary == l.current {
+		if c.Binary == l.current && l.hasTLS {
 			require.NotContains(l.t, r.Err, "without encryption")
 		}
 		l.noteSuccess(c)

@@ -152,7 +152,11 @@ func (l *life) replaceMaster() {
 	l.powerOff(gone)
 	gone.role, spare.Binary = unused, l.current
 	l.giveToken(spare)
-	l.follow(l.block("disaster-recovery.md", "A master is gone for good", 0)...)
+	hasFailure := l.failure != nil
+	printed := l.follow(l.block("disaster-recovery.md", "A master is gone for good", 0)...)
+	if !hasFailure {
+		require.Contains(l.t, printed, "the cluster has 2 masters")
+	}
 	for name, node := range streams {
 		if node == gone.node() {
 			l.giveUpStream(name)
