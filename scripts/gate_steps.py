@@ -122,6 +122,7 @@ def stages() -> list[Stage]:
         alone(1, 9, make("test-arm64", read_go_text)),  # measured
         alone(1, 10, make("fuzz", read_fuzzing, "FUZZTIME=5s")),
         alone(1, 4, make("soak-durable", read_go_text)),
+        alone(2, 6, make("soak-operator", read_go_text)),  # measured
         alone(2, 10, make("soak-sim", read_go_text)),
         alone(2, 4, make("soak-keys", read_go_text, "SEEDS=40")),
         alone(2, 30, make("soak-trees", read_go_text, "MINUTES=25", "COVER=1")),

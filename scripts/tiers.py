@@ -253,6 +253,7 @@ def long_steps() -> list[Step]:
     nixl = pytest("devices-nixl", "test/devices").under("env", "YR_LONG=1", "YR_TEST_TRANSPORT=nixl")
     return [
         faults.with_last_release(),
+        go_test("operator", ["test/operator"], variant="long").with_last_release(),
         go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus|ADurable)", "timeout=30m", variant="long"),
         go_test("trees-known", ["test/mixed"], "run=^TestTreesOf(Known|Fixed)Faults$", "parallel=4", variant="long"),
         python.with_last_release(),

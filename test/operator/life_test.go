@@ -231,7 +231,8 @@ func (l *life) checkDoctor(m *machine) {
 func (l *life) awaitProblems(m *machine, want []string) {
 	l.eventually("the doctor's verdict on "+m.node(), func() error {
 		found, text := l.problems(m)
-		if found = slices.DeleteFunc(found, func(check string) bool { return check == "limits" || os.Getenv("TMPX") != "" && (check == "backups" || check == "restore") }); !slices.Equal(found, want) {
+		found = slices.DeleteFunc(found, func(check string) bool { return check == "limits" })
+		if !slices.Equal(found, want) {
 			return fmt.Errorf("it has problems with %v instead of %v:\n%s", found, want, text)
 		}
 		return nil

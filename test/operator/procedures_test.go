@@ -242,7 +242,7 @@ func (l *life) restoreOlder() {
 
 func (l *life) restore() {
 	l.follow("a1 m1 m2 m3$ yr stop --no-handover")
-	if l.token != l.saved.token {
+	if l.token != l.saved.token || l.hasTLS != l.saved.hasTLS {
 		l.follow("a1$ yr reset-node")
 	}
 	l.restoreOntoMasters()

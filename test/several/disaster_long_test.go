@@ -278,6 +278,7 @@ func TestLongLostMastersAsTheManualSays(t *testing.T) {
 	require.Contains(t, m.must("m1$ yr backup verify /backup/local"), "without a majority")
 	require.Contains(t, m.follow("A majority of the masters is lost", 0), "are missing")
 	m.has(m.m1, "14")
+	m.must("m3$ yr reset-node") // it was removed
 	require.Contains(t, m.follow("A majority of the masters is lost", 1), "votes when one more master has joined")
 	m.voters(m.m1, "m1", "m2", "m3")
 	m.set(m.m2, "15")
@@ -295,7 +296,8 @@ func TestLongLostMastersAsTheManualSays(t *testing.T) {
 	}
 	leader.PowerOff()
 	m.copyData(leader, m.spare)
-	m.follow("All masters have new addresses", 0)
+	m.must("spare$ yr recover")
+	m.must("spare$ yr start --master --token-file token")
 	m.has(m.spare, "15")
 }
 

@@ -15,8 +15,8 @@ else
 seeded = YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,$(1))) CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0
 
 .PHONY: soak-faults
-soak-faults: ## the default: keys, durable, sim, mixed and trees, each also after a failure of the one before
-	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-mixed soak-trees
+soak-faults: ## the default: keys, durable, sim, mixed, trees and operator, each also after a failure of the one before
+	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-mixed soak-trees soak-operator
 
 .PHONY: soak-calls
 soak-calls: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
@@ -47,6 +47,10 @@ soak-sim: setup ## whole clusters, simulated under 2000 faults, 25 for each seed
 soak-mixed: build sdks $(RELEASED) ## programs that mix all features on real nodes under faults, with 4 seeds (SEEDS=n SEED=n YR_SOAK_SECONDS=120)
 	@scripts/setup.sh containers
 	YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(call seeded,4) -tags long -v ./test/mixed -run TestMixed
+
+.PHONY: soak-operator
+soak-operator: build $(RELEASED) ## the manual's procedures in any order while machines fail, with 4 seeds (SEEDS=n SEED=n)
+	YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(call seeded,4) -tags long -v ./test/operator -run TestAnOperatorsLife
 
 .PHONY: soak-trees
 soak-trees: build ## generated trees of work on real nodes for MINUTES (20) (SEED=n; FAULTS=0: none; COVER=1: with coverage; PROGRAM=FILE)
