@@ -251,7 +251,7 @@ def test_a_failed_relocation_leaves_the_application_where_it_was(machine: Machin
             until(lambda: a.run("sh", "-c", f"{YR} nodes --log-dir-prefix {a.prefix} || true").count("ready") == 4)
             assert a.call(tenant="team") == ["b", number]
     assert not any(c.data.glob("apps/+incoming-*/*"))
-    until(lambda: "yr apps relocate" in a.yr("drain", "b", "--timeout", "2s", status=1))
+    assert "yr apps relocate" in a.yr("drain", "b", fails=True)
     a.yr(*relocate, "c")
     a.yr("drain", "b")
     assert a.call(tenant="team") == ["c", 5]
