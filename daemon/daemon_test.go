@@ -246,7 +246,7 @@ func BenchmarkFrontDoorCall(b *testing.B) {
 }
 
 func TestADaemonThatStopsStillTellsItsAgent(t *testing.T) {
-	d, told := New(Options{}), 0
+	d, told := New(Options{Plan: &session.Plan{}}), 0
 	close(d.agentOpen)
 	close(d.done)
 	for range 100 {

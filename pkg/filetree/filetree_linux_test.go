@@ -91,6 +91,14 @@ func TestLaterCopiesSendOnlyChangesAndEndUpEqual(t *testing.T) {
 	require.Empty(t, m.last.Warnings)
 }
 
+func TestALargeFileIsNotSentAgainWhenItsNeighborsChange(t *testing.T) {
+	m := newMirror(t, fmt.Sprintf("touch a z; truncate -s %d large", segmentBytes))
+	set(t, &settleTime, 0)
+	require.Greater(t, m.update(), segmentBytes)
+	m.run(m.from, "sh", "-ec", "echo new | tee a b y z")
+	require.Less(t, m.update(), segmentBytes/100)
+}
+
 func TestLinksOutOfTheRootAreNamedAndNotFollowed(t *testing.T) {
 	outside := t.TempDir()
 	m := newMirror(t, fmt.Sprintf("ln -s %s media; echo private >media/file", outside))

@@ -118,16 +118,21 @@ func (s *sender) visit(path string, mayHaveJournal bool) error {
 	if database, ok := databaseOf(path); ok && s.isDatabase(database) {
 		return nil // it is sent with its database
 	}
+	info, err := s.Root.Lstat(path)
+	if err != nil {
+		return s.skip(path, err)
+	}
+	if info.Size() >= segmentBytes && len(s.entries) > 0 { // so that a change beside a large file does not send it again
+		if err := s.endSegment(); err != nil {
+			return err
+		}
+	}
 	if mayHaveJournal {
 		for _, suffix := range journalSuffixes {
 			if info, err := s.Root.Lstat(path + suffix); err == nil {
 				s.addStamp(path+suffix, info)
 			}
 		}
-	}
-	info, err := s.Root.Lstat(path)
-	if err != nil {
-		return s.skip(path, err)
 	}
 	s.addStamp(path, info)
 	digest := s.digestIfNeeded(path, info)

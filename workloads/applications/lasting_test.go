@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -55,7 +56,10 @@ func TestTheWorkersOfEarlierReleasesFollowTheLastingFolders(t *testing.T) {
 		require.ErrorContains(t, err, "node master, which is absent")
 		req.LastingNode = "other"
 		deploy(t, other, req)
-		c.running(master)
+		synctest.Wait()
+		view, err := master.Get(t.Context(), shop)
+		require.NoError(t, err)
+		require.Equal(t, appspec.StateDegraded, view.State, "the master does not know that node")
 		require.Empty(t, master.opt.Member.DrainBlockers())
 
 		_, err = Placement{Member: master.opt.Member}.Restrict(t.Context(), &first)

@@ -115,7 +115,7 @@ func (f *Folders) fetch(ctx context.Context, id ID, from yr.Node) (aside string,
 			return err
 		}
 		// The second update gets what was written during the first one, which may have taken hours.
-		for _, step := range []func() error{update, flush, update, hold, update, target.Finish, ctx.Err} {
+		for _, step := range []func() error{update, flush, update, flush, hold, update, target.Finish, ctx.Err} {
 			if err := step(); err != nil {
 				return err
 			}
