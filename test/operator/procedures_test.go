@@ -152,7 +152,11 @@ func (l *life) replaceMaster() {
 	l.powerOff(gone)
 	gone.role, spare.Binary = unused, l.current
 	l.giveToken(spare)
-	l.follow(l.block("disaster-recovery.md", "A master is gone for good", 0)...)
+	hasFailure := l.failure != nil
+	printed := l.follow(l.block("disaster-recovery.md", "A master is gone for good", 0)...)
+	if !hasFailure {
+		require.Contains(l.t, printed, "the cluster has 2 masters")
+	}
 	for name, node := range streams {
 		if node == gone.node() {
 			l.giveUpStream(name)
@@ -166,7 +170,7 @@ func (l *life) replaceMaster() {
 func (l *life) giveUpStream(tenant string) {
 	l.eventually("the stream is given up", func() error {
 		r := l.roles["m1"].ask("stream", "delete", durableStream, "--tenant", tenant)
-		if r.Code != 0 && !strings.Contains(r.Err, "NOT_FOUND") {
+		if r.Code != 0 && !strings.Contains(r.Err, "no such stream") {
 			return fmt.Errorf("%s", r)
 		}
 		return nil
@@ -218,6 +222,8 @@ func (l *life) backUp() {
 	before := l.clone()
 	l.client.mu.Unlock()
 	l.follow(l.block("disaster-recovery.md", "Taking backups", 0)...)
+	l.client.close()
+	before.allowWritesOf(l.tenants) // the backup has some of the writes of its time
 	l.saved = &before
 }
 
@@ -236,7 +242,7 @@ func (l *life) restoreOlder() {
 
 func (l *life) restore() {
 	l.follow("a1 m1 m2 m3$ yr stop --no-handover")
-	if l.token != l.saved.token {
+	if l.token != l.saved.token || l.hasTLS != l.saved.hasTLS {
 		l.follow("a1$ yr reset-node")
 	}
 	l.restoreOntoMasters()
@@ -246,11 +252,7 @@ func (l *life) restore() {
 func (l *life) restoreOntoMasters() {
 	later := l.tenants
 	l.state = l.saved.clone()
-	for name, t := range l.tenants { // the backup has some of the writes of its time, and a node may have later files
-		for store, known := range t.stores {
-			maps.Copy(known.attempted, later[name].stores[store].attempted)
-		}
-	}
+	l.allowWritesOf(later) // a node may have later files
 	l.giveToken(l.members()...)
 	l.follow(l.block("disaster-recovery.md", "Onto three masters", 0)...)
 	l.follow(l.block("production.md", "Start three masters", 2)[0])
