@@ -3,11 +3,15 @@
 package several
 
 import (
+	"bytes"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/backupset"
 	"yr/test/harness"
 )
 
@@ -43,6 +47,11 @@ func TestLongTheLastReleaseRestoresABackupUntilTheEditionIsRaised(t *testing.T) 
 	for _, file := range before {
 		require.Contains(t, master.MustYr("backup", "verify", file), "needs yr 0.5.0 or later")
 		mustByOlder("backup", "verify", file)
+		content, err := os.ReadFile(file)
+		require.NoError(t, err)
+		guard, _ := backupset.GuardChunk()
+		isGuarded := bytes.Contains(content, []byte(backupset.ChunkPrefix+guard))
+		require.Equal(t, !strings.Contains(file, "-by-older/"), isGuarded, "the entry that stops 0.4.0, in %s", file)
 	}
 	mustByOlder("restore", before[len(before)-1])
 	older.StartMaster()
