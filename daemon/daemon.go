@@ -26,6 +26,7 @@ import (
 	"yr/gateway"
 	"yr/gateway/api"
 	"yr/gateway/httpapi"
+	"yr/gateway/logs"
 	"yr/master/client"
 	"yr/master/server"
 	"yr/master/storage"
@@ -144,6 +145,7 @@ type Daemon struct {
 	// What finiteCounters reads.
 	leaderService *server.Server // nil on a node that never leads
 	functions     *functions.Registry
+	storedLogs    *logs.Collector // nil on a node without records
 	taskNumbers   atomic.Uint64
 }
 
@@ -276,7 +278,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	d.functions = registered
+	d.functions, d.storedLogs = registered, storedLogs
 	if err := d.open(ctx, "functions", registered); err != nil {
 		return err
 	}

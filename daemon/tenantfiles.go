@@ -174,8 +174,12 @@ func (f tenantFiles) removeAll(ctx context.Context, keepLasting bool) error {
 	for _, dir := range d.earlierSessions() {
 		logs = append(logs, session.Dir{Path: dir}.Logs())
 	}
-	return errors.Join(err, d.launcher.RemoveTenant(ctx, f.tenant, logs, keepLasting),
+	err = errors.Join(err, d.launcher.RemoveTenant(ctx, f.tenant, logs, keepLasting),
 		d.launcher.Layers().RemoveTenant(f.tenant), d.packages.RemoveCopies(f.tenant))
+	if d.storedLogs != nil {
+		err = errors.Join(err, d.storedLogs.DropTenant(ctx, f.tenant))
+	}
+	return err
 }
 
 // setAside moves the files that are later than the removal out of every tenant's reach, and returns where they are.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -104,6 +105,18 @@ func (c *Collector) Flush(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	c.step(ctx, true, false)
+}
+
+// DropTenant discards the output of a removed tenant that is not stored yet. Its files must have been deleted.
+func (c *Collector) DropTenant(ctx context.Context, tenant yr.Tenant) error {
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	maps.DeleteFunc(c.pending, func(u yr.URN, _ *backlog) bool { return u.Tenant == tenant })
+	return nil
 }
 
 // step ignores errors. What was not stored stays pending, and the history shows where output is left out.

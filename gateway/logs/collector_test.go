@@ -62,6 +62,19 @@ func (c *collected) stored(since time.Time) (text string, skipped int) {
 	return strings.Join(parts, ""), skipped
 }
 
+func TestThePendingOutputOfARemovedTenantIsNotStored(t *testing.T) {
+	withCollector(t, func(t *testing.T, c *collected) {
+		_, err := c.file.WriteString("private\n")
+		require.NoError(t, err)
+		time.Sleep(readInterval)
+		synctest.Wait()
+		require.NoError(t, c.DropTenant(t.Context(), shopWeb.Tenant))
+		c.print("of a successor\n")
+		text, _ := c.stored(time.Time{})
+		require.Equal(t, "of a successor\n", text)
+	})
+}
+
 // firstResponseLost applies a write, and fails it once.
 type firstResponseLost struct {
 	durable.Store
