@@ -116,10 +116,21 @@ func (l Limits) Evict(workers []Worker) map[yr.ID]string {
 	}
 	victims := map[yr.ID]string{}
 	newest := func(a, b Worker) int { return cmp.Or(b.Born.Compare(a.Born), slices.Compare(b.ID[:], a.ID[:])) }
-	for _, w := range slices.SortedFunc(slices.Values(workers), newest) {
+	workers = slices.SortedFunc(slices.Values(workers), newest)
+	for _, w := range workers {
 		if name := l.exceeded(used, w.Use); name != "" {
 			const format = "evicted: tenant %s has the quota %s=%.0f and used %s"
 			victims[w.ID] = fmt.Sprintf(format, w.Tenant, name, l[name], Format(used[name]))
+			used.Add(w.Use, -1)
+		}
+	}
+	for _, w := range slices.Backward(workers) { // an older and larger victim may have made room for a newer one
+		if _, isVictim := victims[w.ID]; !isVictim {
+			continue
+		}
+		if used.Add(w.Use, 1); l.exceeded(used, w.Use) == "" {
+			delete(victims, w.ID)
+		} else {
 			used.Add(w.Use, -1)
 		}
 	}

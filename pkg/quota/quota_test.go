@@ -79,6 +79,7 @@ func TestTheNewestAreEvictedUntilTheRestFits(t *testing.T) {
 		workers[2].ID: "evicted: tenant a has the quota max_instances=3 and used 4",
 		workers[0].ID: "evicted: tenant a has the quota max_cpu=1000 and used 1100",
 	}, Limits{Instances: 3, CPU: 1000}.Evict(workers))
+	require.NotContains(t, Limits{CPU: 100}.Evict(workers), workers[0].ID, "it fits once the larger ones are gone")
 }
 
 type node struct {

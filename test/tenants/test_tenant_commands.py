@@ -48,6 +48,8 @@ def test_a_quota_bounds_cards_and_custom_resources(tmp_path, quota, resource):
             assert program(create(2)) == [1]
             node.crash()
             assert f"{quota}=3, uses 2.75 and needs 1 more" in program(create(1))
+            node.yr("tenants", "quota", "lab", f"{quota}=1")
+            until(lambda: re.search(rf"{quota} +all +0.75 +1\n", node.yr("tenants", "show", "lab")))
             node.yr("tenants", "quota", "lab", f"{quota}=0")
             until(lambda: "resources" not in shown(node, "lab"))
 
