@@ -374,7 +374,7 @@ def test_scheduled_backups_keep_the_last_copy_of_a_node_that_is_down(machine: Ma
 
     twin = machine("twin")  # it has the lost node's name, and not its files
     assert "LACKS" in twin.said("restore", top / "b.tar.incomplete")
-    assert "down until you copy the files" in twin.boot(token=a, node_id="b").log()
+    assert "down until you use `yr apps restore`" in twin.boot(token=a, node_id="b").log()
     assert "lasting folders are missing" in twin.yr("invoke", "shop/web", fails=True)
     assert "lasting folders are missing" in twin.deploy(status=1)
     shutil.copytree(b.files(), twin.files())
