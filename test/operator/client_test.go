@@ -179,7 +179,7 @@ func (c *client) request(name string, t tenant, event harness.JSON) (r response,
 	body, _ := json.Marshal(event)
 	urls := *c.urls.Load()
 	err = errors.New("no node is ready")
-	for _, i := range rand.Perm(len(urls)) { //nolint:gosec // no secret
+	for _, i := range rand.Perm(len(urls)) {
 		if _, err := c.send(time.Second, http.MethodGet, urls[i]+"/health/ready", "", nil); err != nil {
 			continue
 		}

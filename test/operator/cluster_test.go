@@ -103,7 +103,7 @@ func newLife(t *testing.T, seed uint64) *life {
 	}
 	l.computer = harness.NewComputer(t, 6)
 	l.computer.SetEdition("")
-	require.NoError(t, os.Chmod(filepath.Dir(l.backups), 0o755)) // tenants' workers have users of their own
+	require.NoError(t, os.Chmod(filepath.Dir(l.backups), 0o755)) //nolint:gosec // tenants' workers have users of their own
 	for _, n := range l.computer.Nodes[:5] {
 		n.Env = []string{"PYTHONPATH="} // each version brings its own SDK
 		l.machines = append(l.machines, &machine{Node: n})
