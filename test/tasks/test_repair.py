@@ -74,7 +74,6 @@ def test_undo_steps_run_after_a_failure_and_a_cancellation_and_a_retry_repeats_t
     assert (tmp_path / "c").read_text().split()[4:] == ["a", "b"]
 
 
-@pytest.mark.known_fault("second-cancel-skips-cleanup", raises=pytest.fail.Exception)
 def test_a_task_that_is_cancelled_twice_cleans_up(tmp_path):
     @yr.task
     def reserve(path):
@@ -91,8 +90,7 @@ def test_a_task_that_is_cancelled_twice_cleans_up(tmp_path):
     reserve.resume()
     with pytest.raises(tasks.Cancelled):
         run.result(TIMEOUT)
-    if (steps := (tmp_path / "book").read_text().split()) != ["reserved", "released"]:
-        pytest.fail(f"the steps were {steps}")
+    assert (tmp_path / "book").read_text().split() == ["reserved", "released"]
 
 
 def test_a_restart_keeps_the_pending_events_and_a_key_drops_a_second_event(node):

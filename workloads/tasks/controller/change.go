@@ -127,15 +127,12 @@ func (c *Controller) Change(ctx context.Context, id tasks.ID, event func(*tasks.
 	})
 }
 
-// Cancel requests the cancellation of an open invocation and its descendants. A sleeping invocation is woken so that it can clean up. A
-// second Cancel before it wakes skips the cleanup.
+// Cancel requests the cancellation of an open invocation and its descendants. A sleeping invocation is woken so that it can clean up.
+// A second Cancel changes nothing.
 func (c *Controller) Cancel(ctx context.Context, id tasks.ID) (*tasks.Invocation, error) {
 	return c.Change(ctx, id, func(v *tasks.Invocation, now tasks.Time) error {
 		if v.Ended != 0 {
 			return tasks.ErrEnded
-		}
-		if v.Cancelled != 0 {
-			v.Abandon()
 		}
 		v.Cancel(now)
 		return nil
