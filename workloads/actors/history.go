@@ -122,14 +122,11 @@ func (a *Actors) Delete(ctx context.Context, id yr.Actor) error {
 func (act *activation) erase() error {
 	defer act.close()
 	s := &act.a.store
-	var writes []durable.Write
-	if t := act.a.catalog.Load().typeOf(act.Actor, act.typeName, ""); t != nil {
-		for topic := range t.Topics {
-			writes = append(writes, removal(key(subscribers(topic), act.Actor)))
-		}
+	unsubscribe := func() []durable.Write {
+		return unsubscriptions(act.Actor, act.a.catalog.Load().typeOf(act.Actor, act.typeName, ""))
 	}
 	act.head.Revision, act.head.Dropped, act.saveBy = 0, 0, time.Time{}
-	if err := act.save(writes...); err != nil {
+	if err := act.save(unsubscribe()...); err != nil {
 		return err
 	}
 	for _, prefix := range []string{messagesPrefix, deadPrefix, receiptsPrefix, statesPrefix} {
@@ -137,7 +134,8 @@ func (act *activation) erase() error {
 			return err
 		}
 	}
-	result, err := s.swapBatched(act.head.at, []durable.Write{removal(key(headsPrefix, act.Actor))})
+	last := append([]durable.Write{removal(key(headsPrefix, act.Actor))}, unsubscribe()...) // a backfill may have come between
+	result, err := s.swapBatched(act.head.at, last)
 	if err == nil && !result.OK && !act.pooled() {
 		return errMoved
 	}

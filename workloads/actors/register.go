@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -14,16 +13,23 @@ import (
 // Registration of types, hosts and actors.
 
 // Register adds or replaces types. Active actors use the new types from their next turn. If a program hosts the types, p must have Port,
-// Dialect and System set, and replaces any earlier program on that port.
+// Dialect and System set, and replaces any earlier program on that port. Register returns when the existing actors have
+// the timers and subscriptions that the types add.
 func (a *Actors) Register(types []*Type, p *Program) error {
 	for _, t := range types {
 		if err := t.Check(); err != nil {
 			return err
 		}
 	}
+	before, err := a.refresh()
+	if err != nil {
+		return err
+	}
 	var names []string
 	for _, t := range types {
-		if err := a.store.write(asJSON(key(typesPrefix, t.id()), t)); err != nil {
+		stored := *t
+		stored.Backfill = t.needsBackfill(before.types[t.id()])
+		if err := a.store.write(asJSON(key(typesPrefix, t.id()), &stored)); err != nil {
 			return err
 		}
 		names = append(names, t.Name)
@@ -34,10 +40,17 @@ func (a *Actors) Register(types []*Type, p *Program) error {
 			return err
 		}
 	}
-	if _, err := a.refresh(); err != nil {
+	c, err := a.refresh()
+	if err != nil {
 		return err
 	}
 	for _, t := range types {
+		if stored := c.types[t.id()]; stored != nil && stored.Backfill {
+			if err := a.backfill(c, stored); err != nil {
+				return fmt.Errorf("%s is registered, but some of its actors lack its new timers and topics, "+
+					"so register it again: %w", t.Name, err)
+			}
+		}
 		if t.Kind == Named && t.Durable {
 			if err := a.subscribe(t.id(), t); err != nil {
 				return err
@@ -113,27 +126,4 @@ func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 		return nil
 	}
 	return err
-}
-
-// subscribe stores the timers and subscriptions of an actor's type. An existing timer keeps its phase.
-func (a *Actors) subscribe(id yr.Actor, t *Type) error {
-	var writes []durable.Write
-	for action, every := range t.Timers {
-		at := key(messagesPrefix, id) + "timer/" + action
-		r, err := a.store.get(at)
-		if err != nil {
-			return err
-		}
-		if msg, err := a.store.readMessage(r); err != nil || msg.Every != every {
-			tick := Message{To: id, Action: action, Payload: Value{Type: Nothing}, Caller: id, Due: time.Now().Add(every)}
-			writes = append(writes, a.store.sealMessage(at, storedMessage{Message: tick, Every: every}))
-		}
-	}
-	if err := a.outbox.admit(t.Tenant(), len(writes)); err != nil {
-		return err
-	}
-	for topic := range t.Topics {
-		writes = append(writes, durable.Write{Key: key(subscribers(topic), id), Value: []byte(t.Name)})
-	}
-	return a.store.write(writes...)
 }

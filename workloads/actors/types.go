@@ -80,6 +80,8 @@ type Type struct {
 
 	Timers map[string]time.Duration `json:"timers,omitempty"` // by action
 	Topics map[string][]string      `json:"topics,omitempty"` // the subscribed actions, by topic
+	// Backfill is set by Register while existing actors may lack one of the Timers or Topics.
+	Backfill bool `json:"backfill,omitempty"`
 
 	Initial  State         `json:"initial"`
 	Durable  bool          `json:"durable"`

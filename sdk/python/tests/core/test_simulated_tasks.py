@@ -629,6 +629,14 @@ def test_actors_have_timers_delays_and_topics_and_serve_tasks(sim):
     assert ada.add(0) == 0
 
 
+def test_a_new_timer_reaches_an_actor_that_exists(sim):
+    actors.register(type("Wallet", (actors.Actor,), {"add": Wallet.add}))
+    actors.ref("Wallet", "ada").add(10)
+    actors.register(Wallet)
+    sim.skip(2.5 * DAY)
+    assert Wallet.named("ada").add(0) == 8
+
+
 def test_the_calls_of_a_retried_message_take_effect_once(sim):
     actors.register(Wallet)
     done.extend(["outage"] * 3)

@@ -78,7 +78,13 @@ class Actors:
     def register(self, classes: tuple[type, ...], described: list[dict[str, Any]]) -> None:
         """As ``actors.register``."""
         self._host._classes.update({cls.__name__: _host._Class(cls) for cls in classes})
-        self._types.update({one["name"]: one for one in described})
+        for one in described:
+            had = self._types.get(one["name"], {}).get("timers", ())
+            self._types[one["name"]] = one
+            existing = [to for to in self._incarnations if to[0] == one["name"]]
+            for to, action in itertools.product(existing, one["timers"]):
+                if action not in had:
+                    self._plan_tick(to, action)
 
     def discover(self, cls: type) -> None:
         """Register a class at its first use, since the code of an application does not call ``actors.register``."""
