@@ -303,3 +303,20 @@ def test_a_lone_method_runs_on_the_reading_thread_and_delays_no_other(driver: An
             (tmp_path / "open").touch()
         assert waiting.result() == "MainThread"
     until(lambda: second.thread() == "MainThread")
+
+
+@pytest.mark.parametrize("error", [asyncio.CancelledError, KeyboardInterrupt, GeneratorExit])
+def test_any_exception_of_a_method_fails_only_its_call(driver: Any, error: type[BaseException]) -> None:
+    class Impatient(actors.Actor):
+        def give_up(self) -> None:
+            raise error
+
+        def pid(self) -> int:
+            return os.getpid()
+
+    actors.register(Impatient, processes=1)
+    actor = Impatient.named("only")
+    before = actor.pid()
+    with pytest.raises(actors.ActorError, match=f"(?s)give_up raised {error.__name__}.*Traceback"):
+        actor.give_up()
+    assert actor.pid() == before

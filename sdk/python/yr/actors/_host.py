@@ -130,7 +130,9 @@ class Host:
             return {**of.encode(action, result, actor, loaded), **outcome}
         except _Failure as e:
             code, text = e.args
-        except (Exception, SystemExit) as e:
+        except BaseException as e:
+            if not _fails_only_its_call(e):
+                raise
             code, text = USER_EXCEPTION, f"{action} raised {type(e).__name__}: {e}\n\n{traceback.format_exc()}"
         finally:
             effects.close()
@@ -138,3 +140,12 @@ class Host:
             _records.slotted.reset(slotted)
             _django.renew_connections()
         return {"code": code, "error": text[:_MAX_TEXT].encode(errors="replace").decode()}
+
+
+def _fails_only_its_call(error: BaseException) -> bool:
+    """Return whether a method's exception is its result. A simulator lets Ctrl-C and its own stops through."""
+    if _node.is_host or isinstance(error, (Exception, SystemExit)):
+        return True
+    import asyncio  # it takes time to import
+
+    return isinstance(error, asyncio.CancelledError)
