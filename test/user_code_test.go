@@ -174,7 +174,7 @@ assert yr.get(f.invoke()) == 1
 `},
 	{"init twice", `
 with fails(RuntimeError, "yr.init cannot be called twice"):
-    yr.init()
+    yr.init(yr.Config(ns="another"))
 `},
 	{"terminate twice", `
 @yr.instance

@@ -53,6 +53,8 @@ const (
 	GoFields                Rule = "go-fields"
 	ActorThreads            Rule = "actor-threads"
 	ThreadCircles           Rule = "thread-circles"
+	SecondInit              Rule = "second-init"
+	CronPeriod              Rule = "cron-period"
 )
 
 var table = []Change{
@@ -139,7 +141,7 @@ var table = []Change{
 	{
 		Rule: DurableUpdates, Scope: Program, Since: "0.5", Option: "`write_mode`",
 		Old: "counters and conditional writes of keys are only in memory, and begin anew after a loss",
-		New: "they are durable, and an increment without a response is repeated",
+		New: "they are durable, and a call of theirs without a response is repeated",
 	},
 	{
 		Rule: JavaClasses, Scope: Program, Since: "0.5", Option: "",
@@ -260,5 +262,15 @@ var table = []Change{
 		Rule: ThreadCircles, Scope: Program, Since: "0.6", Option: "",
 		Old: "a circle of calls through a thread of an actor's method can wait until the method ends",
 		New: "a circle of calls through any thread of a method fails at once",
+	},
+	{
+		Rule: SecondInit, Scope: Program, Since: "0.6", Option: "`yr.is_initialized`",
+		Old: "a second `yr.init` raises an error",
+		New: "a second `yr.init` with equal options does nothing",
+	},
+	{
+		Rule: CronPeriod, Scope: Program, Since: "0.6", Option: "`@every 1s`",
+		Old: "a schedule with `@every` and less than a second, such as `0s`, runs every second",
+		New: "a period of less than a second is refused",
 	},
 }

@@ -67,6 +67,8 @@ def test_commands_start_tasks_and_manage_schedules(node):
 
     with pytest.raises(TypeError, match=r"missing a required argument: 'order'.*cron_args"):
         yr.task(cron="@every 999h")(bill).deploy()
+    with pytest.raises(yr.YRError, match="less than a second"):
+        yr.task(cron="@every 0s", name="restless")(lambda: 1).deploy()
     yr.task(cron="@every 999h", cron_args=[(1, 2)], cron_kwargs={"currency": "CHF"})(bill).deploy()
     printed = node.yr("tasks", "start", "bill", "7", "currency=EUR", "--wait")
     assert json.loads(printed) == {"given": [7, "EUR"], "day": "2030-01-02"}

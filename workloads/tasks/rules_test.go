@@ -130,6 +130,33 @@ func TestJitterSpreadsRetryDelays(t *testing.T) {
 	require.Equal(t, map[int]bool{5: true, 6: true, 7: true, 8: true, 9: true}, seen)
 }
 
+func TestAPeriodBelowASecondIsRefused(t *testing.T) {
+	for _, bad := range []string{"@every 0s", "@every -5m", "CRON_TZ=UTC @every 999ms"} {
+		require.ErrorContains(t, Schedule{Cron: bad}.CheckPeriod("0.6"), "less than a second")
+	}
+	for _, good := range []string{"", "@every 1s", "@hourly", "* * * * *"} {
+		require.NoError(t, Schedule{Cron: good}.CheckPeriod("0.6"))
+	}
+}
+
+func TestAnOldEditionRoundsAShortPeriodUp(t *testing.T) {
+	s, noon := Schedule{Cron: "@every 0s"}, time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
+	require.NoError(t, s.CheckPeriod("0.5"))
+	s, err := s.After(TimeOf(noon))
+	require.NoError(t, err)
+	require.Equal(t, noon.Add(time.Second), s.Next.Time())
+}
+
+func TestTheTwoDayFieldsAreAlternatives(t *testing.T) {
+	s := Schedule{Cron: "0 14 10 * mon", Next: TimeOf(time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC))}
+	for _, day := range []int{4, 10, 11} { // the 10th is a Sunday
+		var err error
+		s, err = s.After(s.Next)
+		require.NoError(t, err)
+		require.Equal(t, day, s.Next.Time().Day())
+	}
+}
+
 func TestSchedules(t *testing.T) {
 	friday := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 	s, err := Schedule{Cron: "30 4 * * mon"}.After(TimeOf(friday))

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/robfig/cron/v3"
+
+	"yr/pkg/edition"
 )
 
 // Schedule starts a function at the times of a cron expression.
@@ -83,6 +85,15 @@ func (s Schedule) After(now Time) (Schedule, error) {
 	}
 	s.Next = TimeOf(next)
 	return s, nil
+}
+
+// CheckPeriod refuses a period that the parser would raise to a second. After accepts it, for stored schedules.
+func (s Schedule) CheckPeriod(e edition.Edition) error {
+	_, text, _ := strings.Cut(s.Cron, "@every ")
+	if period, err := time.ParseDuration(text); err == nil && period < time.Second && e.Has(edition.CronPeriod) {
+		return Invalid(`cron %.80q has a period of less than a second; write at least "@every 1s"`, s.Cron)
+	}
+	return nil
 }
 
 var untilSeven = regexp.MustCompile(`(?i)^(?:([0-7]|sun|mon|tue|wed|thu|fri|sat)-)?7(?:/([1-9]))?$`)

@@ -51,7 +51,7 @@ constexpr Rule kClosedFiles{"closed-files", "0.5",
     "such a file is discarded with a warning"};
 constexpr Rule kDurableUpdates{"durable-updates", "0.5",
     "counters and conditional writes of keys are only in memory, and begin anew after a loss",
-    "they are durable, and an increment without a response is repeated"};
+    "they are durable, and a call of theirs without a response is repeated"};
 constexpr Rule kJavaClasses{"java-classes", "0.5",
     "a Java value is converted to the type that its receiver declares",
     "from Java to Java, a value keeps its class"};
@@ -106,6 +106,12 @@ constexpr Rule kActorThreads{"actor-threads", "0.6",
 constexpr Rule kThreadCircles{"thread-circles", "0.6",
     "a circle of calls through a thread of an actor's method can wait until the method ends",
     "a circle of calls through any thread of a method fails at once"};
+constexpr Rule kSecondInit{"second-init", "0.6",
+    "a second `yr.init` raises an error",
+    "a second `yr.init` with equal options does nothing"};
+constexpr Rule kCronPeriod{"cron-period", "0.6",
+    "a schedule with `@every` and less than a second, such as `0s`, runs every second",
+    "a period of less than a second is refused"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -139,6 +145,8 @@ constexpr Rule kRules[] = {
     kGoFields,
     kActorThreads,
     kThreadCircles,
+    kSecondInit,
+    kCronPeriod,
 };
 // clang-format on
 

@@ -17,7 +17,7 @@ from yr._base.ending import at_exit
 from yr._base.generics import T
 from yr._core.services import runtime as core
 from yr._core.services.values import Values
-from yr._programs import forked as _forked, named as _named, options as _options, pools as _pools
+from yr._programs import forked as _forked, named as _named, options as _options, pools as _pools, second_init
 from yr._programs.foreign import (
     cpp_function,
     cpp_instance_class,
@@ -98,7 +98,7 @@ def init(conf: Config | None = None, *, edition: str = "") -> ClientInfo:
         A ``ClientInfo`` with the id of this program's job.
 
     Raises:
-        RuntimeError: called twice.
+        RuntimeError: called twice. From edition 0.6 on, a second call with equal options does nothing.
         ValueError, TypeError: a setting is malformed.
         YRValueError: (4002) no connection; the text says why and what to do.
 
@@ -113,14 +113,17 @@ def init(conf: Config | None = None, *, edition: str = "") -> ClientInfo:
         runtime = core.current()
         if runtime is not None:
             if runtime.role != core.ROLE_WORKER:
-                raise RuntimeError("yr.init cannot be called twice")
+                second_init.check(runtime.job, second_init.options_of(conf), edition or conf.edition)
+                return ClientInfo(runtime.job)
             if conf.log_level != "":
                 init_logger(conf.log_level, conf.logger)
             if conf.function_id and _options.inherited:
                 _options.inherited["function"] = conf.function_id
             return ClientInfo(runtime.job)
 
+        given = second_init.options_of(conf)
         runtime = global_runtime.begin(conf, edition)
+        second_init.remember(runtime.job, given, second_init.options_of(conf))
         at_exit(finalize)
     return ClientInfo(runtime.job)
 

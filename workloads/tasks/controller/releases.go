@@ -57,8 +57,10 @@ func (r *Release) Check(now time.Time) error {
 	errs := []error{tasks.CheckName("project", r.Project, tasks.MaxProjectName), checkVersion(v, tasks.MaxValue-size)}
 	for name, s := range r.Schedules {
 		_, err := s.Schedule.After(tasks.TimeOf(now))
-		if v.Function(s.Function) == nil {
+		if f := v.Function(s.Function); f == nil {
 			err = tasks.About(s.Function, tasks.ErrNoFunction)
+		} else if err == nil {
+			err = s.Schedule.CheckPeriod(f.Edition())
 		}
 		errs = append(errs, tasks.CheckName("schedule", name, tasks.MaxName), tasks.About("schedule "+name, err))
 	}

@@ -67,6 +67,9 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 	}
 	s := tasks.Schedule{Cron: d.Cron, Input: d.CronInput, Arguments: d.CronArguments}
 	err := cmp.Or(checkVersion(v, maxVersionBytes), tasks.CheckRange("the size of the code", len(d.Code), 1, tasks.MaxValue))
+	if err == nil {
+		err = s.CheckPeriod(d.Function.Edition())
+	}
 	if err == nil && s.Cron != "" {
 		s, err = s.After(tasks.TimeOf(c.opt.Now()))
 	}

@@ -90,6 +90,26 @@ def test_an_idle_worker_is_released(cluster):
         yr.finalize()
 
 
+def test_a_second_init_with_equal_options_does_nothing(cluster):
+    def options(**others):
+        return yr.Config(**{"server_address": cluster.server_address, "custom_envs": {"A": "1"}, **others})
+
+    first = options()
+    job = yr.init(first, edition="0.6").job_id
+    try:
+        kept = yr.put(1)
+        for conf, edition in [(first, ""), (options(), "0.6"), (options(edition="0.6"), "")]:
+            assert yr.init(conf, edition=edition).job_id == job
+        first.custom_envs["A"] = "2"
+        for conf, name in [(first, "custom_envs"), (options(ns="other"), "ns"), (options(edition="0.5"), "edition")]:
+            with pytest.raises(RuntimeError, match=rf"twice with other options \({name}\)"):
+                yr.init(conf)
+        assert yr.get(kept) == 1
+    finally:
+        yr.finalize()
+
+
+@pytest.mark.edition("0.5")
 def test_init_twice(connected):
     with pytest.raises(RuntimeError, match=r"^yr.init cannot be called twice$"):
         yr.init()

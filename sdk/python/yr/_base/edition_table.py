@@ -40,6 +40,8 @@ class Rule:
     GO_FIELDS = "go-fields"
     ACTOR_THREADS = "actor-threads"
     THREAD_CIRCLES = "thread-circles"
+    SECOND_INIT = "second-init"
+    CRON_PERIOD = "cron-period"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -107,7 +109,7 @@ CHANGES = {
     Rule.DURABLE_UPDATES: (
         "0.5",
         "counters and conditional writes of keys are only in memory, and begin anew after a loss",
-        "they are durable, and an increment without a response is repeated",
+        "they are durable, and a call of theirs without a response is repeated",
     ),
     Rule.JAVA_CLASSES: (
         "0.5",
@@ -198,5 +200,15 @@ CHANGES = {
         "0.6",
         "a circle of calls through a thread of an actor's method can wait until the method ends",
         "a circle of calls through any thread of a method fails at once",
+    ),
+    Rule.SECOND_INIT: (
+        "0.6",
+        "a second `yr.init` raises an error",
+        "a second `yr.init` with equal options does nothing",
+    ),
+    Rule.CRON_PERIOD: (
+        "0.6",
+        "a schedule with `@every` and less than a second, such as `0s`, runs every second",
+        "a period of less than a second is refused",
     ),
 }

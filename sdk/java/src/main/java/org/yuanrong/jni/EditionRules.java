@@ -34,6 +34,8 @@ public final class EditionRules {
   public static final String GO_FIELDS = "go-fields";
   public static final String ACTOR_THREADS = "actor-threads";
   public static final String THREAD_CIRCLES = "thread-circles";
+  public static final String SECOND_INIT = "second-init";
+  public static final String CRON_PERIOD = "cron-period";
 
   private EditionRules() {}
 }
