@@ -67,7 +67,18 @@ func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 	case *wirepb.KeyAsk_Stat:
 		s.statKeys(ask.Stat.GetKeys(), answer)
 	case *wirepb.KeyAsk_Update:
-		s.updateKey(flags, corr, m, answer)
+		if !ask.Update.GetNodeRenews() || s.locks.pid == 0 {
+			s.updateKey(flags, corr, m, answer)
+			return
+		}
+		noteResult := s.holdLock(flags, ask.Update)
+		s.updateKey(flags, corr, m, func(a *wirepb.KeyAnswer, err error) {
+			noteResult(a, err)
+			answer(a, err)
+		})
+	case *wirepb.KeyAsk_StopRenewing:
+		delete(s.locks.byID, lockID{string(ask.StopRenewing.GetKey()), string(ask.StopRenewing.GetValue())})
+		answer(&wirepb.KeyAnswer{}, nil)
 	case *wirepb.KeyAsk_TimeToLive:
 		s.timeToLive(s.namespace(flags), ask.TimeToLive, answer)
 	case *wirepb.KeyAsk_AcceptLoss:

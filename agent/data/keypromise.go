@@ -7,8 +7,10 @@ import (
 	"yr/pkg/yr"
 )
 
-// promisesRelease is the first release whose nodes keep the promises.
-const promisesRelease = "0.5"
+const (
+	promisesRelease       = "0.5" // the first release whose nodes keep the promises
+	repeatedWritesRelease = "0.6" // the first release in which a conditional write can be repeated
+)
 
 // storedMode returns the mode of the records for a request's mode. It fails if the cluster cannot keep that promise.
 //

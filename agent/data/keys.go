@@ -30,7 +30,7 @@ type keyState[W any] struct {
 	counts      keyCounts
 	shares      tableShares[W]
 
-	lastWithoutReceipt time.Time // when an older node last kept an increment from getting a receipt
+	incrementReceipts, writeReceipts receiptSupport
 
 	// Scratch buffers, so that large batches do not allocate per key.
 	writes []keys.Write
@@ -43,6 +43,7 @@ const defaultKeyTimeout = time.Minute
 // openKeys opens the key tables, recovering those of the previous daemon.
 func (d *System[W]) openKeys() (err error) {
 	k := &d.keyState
+	k.incrementReceipts.release, k.writeReceipts.release = promisesRelease, repeatedWritesRelease
 	if k.places, err = binding.Open(d.opt.Store, "places"); err != nil {
 		return err
 	}

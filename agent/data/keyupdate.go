@@ -28,6 +28,12 @@ type updateRequest[W any] struct {
 	began        time.Time    // when update.Attempt.Age was right
 }
 
+// receiptSupport says whether one kind of update gets receipts.
+type receiptSupport struct {
+	release     string    // that all nodes need
+	lastMissing time.Time // when an older node last kept an update from getting a receipt
+}
+
 func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, answer func(*wirepb.KeyAnswer, error)) {
 	m := ask.GetUpdate()
 	if m.GetInterrupted() {
@@ -56,11 +62,12 @@ func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, ans
 		Increment: m.GetIncrement(), Amount: m.GetAmount(), Expected: m.GetExpected(), Value: m.GetValue(),
 	}
 	s.keysPending(corr, keyQuestion{since: s.d.now})
-	if m.GetIncrement() && m.GetCaller() != 0 {
+	if m.GetCaller() != 0 {
 		age := time.Duration(min(m.GetAgeMs(), math.MaxUint32)) * time.Millisecond
 		r.update.Attempt = keys.Attempt{Caller: m.GetCaller(), Sequence: m.GetSequence(), Age: age}
-		firstHadNone := age > 0 && s.d.keyState.lastWithoutReceipt.After(s.d.now.Add(-age-time.Second))
-		if firstHadNone || s.d.requirePromises("repeating an increment") != nil {
+		support, require := r.receiptSupport(), s.d.opt.RequireRelease
+		firstHadNone := age > 0 && support.lastMissing.After(s.d.now.Add(-age-time.Second))
+		if firstHadNone || require != nil && require("repeating an update", support.release) != nil {
 			r.attemptWithoutReceipt()
 			return
 		}
@@ -68,14 +75,22 @@ func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, ans
 	r.attempt()
 }
 
-// attemptWithoutReceipt is for a cluster with older nodes, in which an increment must not be repeated.
+func (r *updateRequest[W]) receiptSupport() *receiptSupport {
+	if r.update.Increment {
+		return &r.session.d.keyState.incrementReceipts
+	}
+	return &r.session.d.keyState.writeReceipts
+}
+
+// attemptWithoutReceipt is for a cluster with older nodes, in which an update must not be repeated.
 func (r *updateRequest[W]) attemptWithoutReceipt() {
+	support := r.receiptSupport()
 	if r.update.Attempt.Age > 0 {
-		r.respond(keys.Updated{}, yr.E("increment", yr.VersionMismatch,
-			"it cannot be repeated, because a node was older than yr %s; read the counter", promisesRelease))
+		r.respond(keys.Updated{}, yr.E("update", yr.VersionMismatch,
+			"it cannot be repeated, because a node was older than yr %s; read the key", support.release))
 		return
 	}
-	r.update.Attempt, r.session.d.keyState.lastWithoutReceipt = keys.Attempt{}, r.session.d.now
+	r.update.Attempt, support.lastMissing = keys.Attempt{}, r.session.d.now
 	r.attempt()
 }
 

@@ -18,6 +18,7 @@ type Session[W any] struct {
 	streams  *streams.Client        // nil until the session uses a stream
 	requests map[uint64]keyQuestion // pending key requests
 	givenUp  map[uint64]bool        // requests that the SDK no longer waits for
+	locks    heldLocks
 	closed   bool
 }
 
@@ -29,9 +30,9 @@ type Holder interface {
 	Retain(object yr.ID) error
 }
 
-// NewSession returns the state for a new connection. It needs no lock.
-func (d *System[W]) NewSession(conn *session.Conn, id yr.ID, tenant yr.Tenant, holder Holder) *Session[W] {
-	return &Session[W]{d: d, conn: conn, id: id, tenant: tenant, holder: holder}
+// NewSession returns the state for a new connection. It needs no lock. pid is that of the session's process, or 0.
+func (d *System[W]) NewSession(conn *session.Conn, id yr.ID, tenant yr.Tenant, holder Holder, pid int) *Session[W] {
+	return &Session[W]{d: d, conn: conn, id: id, tenant: tenant, holder: holder, locks: heldLocks{pid: pid}}
 }
 
 // FromSession reports whether a session's frame of this type is for the data system.

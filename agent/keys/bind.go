@@ -17,7 +17,7 @@ type terms struct {
 	absent                   bool   // NX
 	ttl                      int64  // ms, 0: none
 	first                    uint64 // version with which the request began
-	receipts                 []byte // of a counter; nil: the key keeps those that it has
+	receipts                 []byte // of an update; nil: the key keeps those that it has
 }
 
 // bind binds one key. A key that exists and is not to be overwritten is KeyExists.

@@ -200,3 +200,43 @@ func TestARepeatedIncrementCountsOnce(t *testing.T) {
 	n.names(keys.Names{What: keys.Delete}, "k")
 	want(t, "after a deletion", add(3, 1, time.Second), unknown)
 }
+
+func TestARepeatedConditionalWriteHasOneResult(t *testing.T) {
+	s := newShelf()
+	n := onShelf(t, s)
+	n.after(2 * time.Second)
+	const first, again = 0, time.Second
+	swap := func(caller uint64, expected, value string, age time.Duration) (result string) {
+		u := &keys.Update{Key: []byte("k"), Expected: []byte(expected), Value: []byte(value), Mode: yr.WriteThrough}
+		u.Attempt = keys.Attempt{Caller: caller, Sequence: 1, Age: age}
+		n.Update(u, func(u keys.Updated, err error) { result = fmt.Sprint(u.Applied, yr.CodeOf(err)) })
+		s.do()
+		return result
+	}
+	applied, refused, unknown := "true OK", "false OK", fmt.Sprint(false, yr.Communication)
+	want(t, "the first attempt has not arrived", swap(1, "", "a", again), applied)
+	want(t, "the winner", swap(1, "", "a", again), applied)
+	want(t, "a loser with the same value", swap(2, "", "a", again), refused)
+	want(t, "a change", swap(3, "a", "b", first), applied)
+	want(t, "an early repetition", swap(4, "a", "c", again), refused)
+	want(t, "the change is reverted", swap(5, "b", "a", first), applied)
+	want(t, "the late first attempt of a refused write", swap(4, "a", "c", first), refused)
+	n = onShelf(t, s)
+	n.fetch(s, "k")
+	want(t, "the change after a restart", swap(3, "a", "b", again), applied)
+	want(t, "the value", n.get("k"), "a")
+
+	n.after(2 * time.Minute)
+	want(t, "a deletion", swap(6, "a", "", first), applied)
+	want(t, "the key is created again", swap(7, "", "a", first), applied)
+	want(t, "the deletion again", swap(6, "a", "", again), applied)
+	for caller := range uint64(16) {
+		swap(10+caller, "a", "", first)
+		swap(30+caller, "", "a", first)
+	}
+	want(t, "after 16 other deletions", swap(6, "a", "", again), unknown)
+	n = onShelf(t, s)
+	n.fetch(s, "k")
+	want(t, "a deletion after a restart", swap(25, "a", "", again), unknown)
+	want(t, "the value at the end", n.get("k"), "a")
+}

@@ -96,7 +96,7 @@ func (c *durableClient) act() {
 	var end ended
 	end = func(output string, code yr.Code) {
 		c.w.log("%v: %q %v", a, output, code)
-		if code != yr.OK && a.op == "increment" && c.w.now.Sub(began) < 15*time.Second {
+		if isUpdate := a.op == "increment" || a.op == "swap"; code != yr.OK && isUpdate && c.w.now.Sub(began) < 15*time.Second {
 			c.attempt.Age = c.w.now.Sub(began) + time.Second
 			c.w.after(time.Second, func() { c.send(a, end) })
 			return
@@ -217,7 +217,7 @@ func (c *durableClient) list(m *member, key []byte, cursor uint64, end ended) {
 func (c *durableClient) update(m *member, a action, end ended) {
 	u := &keys.Update{Key: []byte(a.key), Mode: yr.WriteThrough, Increment: true, Amount: 1, Attempt: c.attempt}
 	if expected, value, isSwap := strings.Cut(a.value, ">"); isSwap {
-		u = &keys.Update{Key: u.Key, Mode: u.Mode, Expected: []byte(expected), Value: []byte(value)}
+		u = &keys.Update{Key: u.Key, Mode: u.Mode, Expected: []byte(expected), Value: []byte(value), Attempt: c.attempt}
 	}
 	fence := c.fences[a.key]
 	m.Update(u, func(result keys.Updated, err error) {

@@ -1,10 +1,11 @@
 package keys
 
-// Receipts make an increment safe to repeat. A counter has one for each of its latest callers. They are a part of its
-// record, so they are replicated, saved and rolled back together with the sum.
+// Receipts make an update safe to repeat. A key has one for each of its latest callers. They are a part of its
+// record, so they are replicated, saved and rolled back together with the value.
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 const (
 	maxReceipts = 128
+	maxUnstored = 16      // of a slot
 	receiptTTL  = 600_000 // ms
 	// repetitionDelay is how long, in ms, a repetition may have been on its way after its caller has given it an age.
 	repetitionDelay = 60_000
@@ -22,20 +24,20 @@ const (
 	receiptBytes = 32
 )
 
-// Attempt identifies an increment, so that its repetitions count once.
+// Attempt identifies an update, so that it is applied once however often it is sent.
 type Attempt struct {
-	Caller   uint64        // 0: the increment is never repeated
-	Sequence uint64        // grows with each new increment of the caller
+	Caller   uint64        // 0: the update is never repeated
+	Sequence uint64        // grows with each new update of the caller
 	Age      time.Duration // since the first attempt; 0: this is the first
 }
 
-// receipt is the last increment of a caller. In a request, time is that of the first attempt, or 0 for that attempt.
+// receipt is the last update of a caller. In a request, time is that of the first attempt, or 0 for that attempt.
 type receipt struct {
 	caller, sequence uint64
 	time, sum        int64
 }
 
-// receipts are those of one counter.
+// receipts are those of one key.
 type receipts struct {
 	forgotten int64     // the time of the newest receipt that was dropped
 	list      []receipt // the oldest first
@@ -90,7 +92,7 @@ func receiptsOf(r *Record) (all receipts) {
 	return all
 }
 
-// with returns the encoded receipts after another increment.
+// with returns the encoded receipts after another update.
 func (all receipts) with(latest receipt) []byte {
 	list := append(slices.DeleteFunc(all.list, func(r receipt) bool { return r.caller == latest.caller }), latest)
 	forgotten := all.forgotten
@@ -104,7 +106,7 @@ func (all receipts) with(latest receipt) []byte {
 	return wire.AppendKey(nil, name)
 }
 
-// find returns the receipt of an increment that has counted already, or nil.
+// find returns the receipt of an update that has been applied already, or nil.
 func (all receipts) find(request receipt) (*receipt, yr.Code) {
 	at := slices.IndexFunc(all.list, func(r receipt) bool { return r.caller == request.caller })
 	mayBeForgotten := request.time != 0 && all.forgotten >= request.time-repetitionDelay
@@ -117,8 +119,69 @@ func (all receipts) find(request receipt) (*receipt, yr.Code) {
 	return nil, yr.OK
 }
 
-// assumeDeletedReceipts is for a slot that has lost its daemons, which alone knew what counters were deleted.
-// Increments that begin later are not affected.
+// The sums of unstored receipts.
+const (
+	sumRefused = iota
+	sumDeleted
+)
+
+// noteUnstored keeps the receipt of a conditional write that leaves no record to hold it, for as long as this home
+// serves the slot. With it, a repeated deletion gets its result, and a first attempt that arrives after its repetition
+// was refused is refused too.
+func (n *Node) noteUnstored(at yr.Slot, request receipt, sum int64) {
+	s := &n.slots[at]
+	request.time, request.sum = n.wall, sum
+	s.unstored = slices.DeleteFunc(s.unstored, func(r receipt) bool {
+		return r.caller == request.caller || r.time < n.wall-receiptTTL
+	})
+	if len(s.unstored) == maxUnstored {
+		s.unstored = slices.Delete(s.unstored, 0, 1)
+	}
+	s.unstored = append(s.unstored, request)
+}
+
+// refuseSwap returns the code of a conditional write whose key has another value.
+func (n *Node) refuseSwap(at yr.Slot, request receipt) yr.Code {
+	if isRepetition := request.time != 0; isRepetition {
+		n.noteUnstored(at, request, sumRefused)
+	}
+	return codeMismatch
+}
+
+// noteDeletion is called before a conditional write deletes its key. A later home then knows that a receipt may be missing.
+func (n *Node) noteDeletion(at yr.Slot, request receipt) {
+	if request.caller != 0 {
+		s := &n.slots[at]
+		n.noteUnstored(at, request, sumDeleted)
+		s.deletedReceipts = max(s.deletedReceipts, n.wall)
+		n.replicas.tellDeletedReceipts(s, at)
+	}
+}
+
+// findReceipt returns the receipt of an update that has had its result already, or nil and the key's receipts.
+// The code is that of the earlier result.
+func (n *Node) findReceipt(at yr.Slot, old *Record, request receipt) (earlier *receipt, all receipts, code yr.Code) {
+	if request.caller == 0 {
+		return nil, all, yr.OK
+	}
+	s := &n.slots[at]
+	earlier, code = receipts{list: s.unstored, forgotten: math.MinInt64}.find(request)
+	if earlier != nil && earlier.sum == sumRefused {
+		code = codeMismatch
+	}
+	if earlier != nil || code != yr.OK {
+		return earlier, all, code
+	}
+	all = receiptsOf(old)
+	if len(all.list) == 0 { // an earlier key of this name may have had receipts
+		all.forgotten = s.deletedReceipts
+	}
+	earlier, code = all.find(request)
+	return earlier, all, code
+}
+
+// assumeDeletedReceipts is for a slot that has lost its daemons, which alone knew what keys were deleted.
+// Updates that begin later are not affected.
 func (e *env) assumeDeletedReceipts(s *slot) {
 	s.deletedReceipts = max(s.deletedReceipts, e.wall-repetitionDelay)
 }

@@ -88,7 +88,8 @@ type slot struct {
 
 	waits           map[string]*keyWait // of a home: requests that wait for the second level; nil if there are none
 	paged           pagedOut
-	deletedReceipts int64 // the time of the newest receipt that was deleted with its counter
+	deletedReceipts int64     // the time of the newest receipt that was deleted with its key
+	unstored        []receipt // of a home; see noteUnstored
 
 	waiting map[string][]*reader // by key
 	holders map[string]holders   // of keys, which need not exist
@@ -451,7 +452,7 @@ func (n *Node) open(at yr.Slot) {
 	if s.inherited || s.gather != 0 {
 		n.assumeDeletedReceipts(s)
 	}
-	s.open, s.unconfirmed = true, nil
+	s.open, s.unconfirmed, s.unstored = true, nil, nil
 	s.endGathering()
 	if s.inherited {
 		s.inherited, s.unsureUntil = false, n.now+Patience.Milliseconds()

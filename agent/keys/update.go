@@ -3,7 +3,7 @@ package keys
 // Atomic updates: the home reads a key and changes it in one step.
 //
 // An update that may have reached a home is never sent again (see route), so it takes effect at most once.
-// Its caller may repeat an increment (receipts.go).
+// Its caller may repeat it (receipts.go).
 
 import (
 	"bytes"
@@ -50,7 +50,7 @@ const (
 	codeMismatch  = -10 - iota // the key does not have the expected value
 	codeNeedsRead              // see Updated.NeedsRead
 	codeNoCounter              // the value is not a decimal number
-	codeNoReceipt              // an increment is repeated, and its receipt may be gone
+	codeNoReceipt              // an update is repeated, and its receipt may be gone
 )
 
 // Update changes a key atomically. done is called once. After yr.Communication or yr.DeadlineExceeded, the update may
@@ -144,8 +144,8 @@ func resultOfUpdate(op string, q *question) (Updated, error) {
 	case code == codeNeedsRead:
 		return Updated{NeedsRead: true}, nil
 	case code == codeNoReceipt:
-		return Updated{}, yr.E(subject, yr.Communication, "it may have been applied or not: a counter remembers "+
-			"only its last %d callers, for ten minutes and until it is deleted; read the counter", maxReceipts)
+		return Updated{}, yr.E(subject, yr.Communication, "it may have been applied or not: a key remembers "+
+			"only its last %d callers, for ten minutes and until it is deleted; read the key", maxReceipts)
 	case code == codeNoCounter:
 		return Updated{}, yr.E(subject, yr.ParamInvalid, "its value is not a decimal integer of 64 bits; use another key")
 	case code == yr.OutOfRange:
@@ -178,14 +178,8 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 		n.absence(slot, i.Key) == yr.KeyLost {
 		return yr.KeyLost
 	}
-	var all receipts
-	if request.caller != 0 {
-		all = receiptsOf(&old)
-	}
-	if len(all.list) == 0 { // an earlier counter of this name may have had receipts
-		all.forgotten = n.slots[slot].deletedReceipts
-	}
-	if earlier, code := all.find(request); code != yr.OK {
+	earlier, all, code := n.findReceipt(slot, &old, request)
+	if code != yr.OK {
 		return code
 	} else if earlier != nil {
 		said.Value = strconv.AppendInt(nil, earlier.sum, 10)
@@ -194,7 +188,7 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 	current := old.Value
 	switch {
 	case a.What == askSwap && exists != (len(expected) > 0):
-		return codeMismatch
+		return n.refuseSwap(slot, request)
 	case old.Object.IsZero():
 	case old.Size > wire.MaxInlinePut:
 		current = nil // too long for a number or an expected value
@@ -213,14 +207,14 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 	case a.What == askIncrement && !exists:
 		value = strconv.AppendInt(nil, amount, 10)
 	case a.What == askIncrement:
-		var code yr.Code
 		if value, code = addToCounter(current, amount); code != yr.OK {
 			return code
 		}
 		t.ttl = max(old.Expires-n.wall, 0)
 	case !bytes.Equal(current, expected):
-		return codeMismatch
+		return n.refuseSwap(slot, request)
 	case len(value) == 0:
+		n.noteDeletion(slot, request)
 		if exists {
 			n.remove(slot, i.Key, &old)
 		}

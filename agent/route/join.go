@@ -8,6 +8,7 @@ import (
 	"yr/agent/calls"
 	"yr/agent/jobs"
 	"yr/agent/launch"
+	"yr/agent/launch/container"
 	"yr/agent/objects"
 	"yr/agent/session"
 	"yr/agent/workers"
@@ -40,6 +41,15 @@ type Peer struct {
 	// Remember records the session for the next daemon. It runs under the lock, before the process can see its WELCOME.
 	// It may be nil.
 	Remember func(session yr.ID)
+}
+
+// observablePID returns the PID by which this node can tell whether the program runs, or 0. Under gVisor, the kernel
+// knows only the processes of the sandbox itself.
+func (p *Peer) observablePID() int {
+	if !p.Conn.Local() || p.Confinement != nil && p.Confinement.Container.Runtime == container.GVisor {
+		return 0
+	}
+	return p.PID
 }
 
 // Join makes a session of a HELLO and queues the WELCOME. The caller then serves
@@ -122,7 +132,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		ID: id, Job: j.ID, Tenant: j.Tenant, Evicts: h.GetEvicts(), Remote: h.GetApart(), Contained: p.Confinement != nil, Resuming: resumed,
 	})
 	s.caller.Client, s.caller.Internal, s.caller.InstanceEnded = client, p.Conn.IsWithin(), s.instanceEnded
-	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client)
+	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client, p.observablePID())
 	r.sessions[prefix] = s
 	s.countInShare(1)
 	for _, l := range h.GetLeases() {
@@ -186,7 +196,7 @@ func (s *Session) welcome(p Peer, resumed bool) {
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ExtendedCalls: true, CallControl: true, ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
-		KeyPromises: true, ActorCalls: s.actorCalls != nil,
+		KeyPromises: true, RepeatsWrites: true, ActorCalls: s.actorCalls != nil,
 		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
 		Edition: s.edition.String(), Tenant: string(s.tenant),
 	}

@@ -473,6 +473,7 @@ type Welcome struct {
 	KeyPromises     bool                   `protobuf:"varint,22,opt,name=key_promises,json=keyPromises,proto3" json:"key_promises,omitempty"`        // it knows the write modes 5 to 7, accept_loss, KeyUpdate.caller and KeyAnswer.version
 	Tenant          string                 `protobuf:"bytes,23,opt,name=tenant,proto3" json:"tenant,omitempty"`                                      // to which the session is bound; its HTTP requests then carry its token. Empty: to none
 	ActorCalls      bool                   `protobuf:"varint,24,opt,name=actor_calls,json=actorCalls,proto3" json:"actor_calls,omitempty"`           // this session may send ACTOR_CALL
+	RepeatsWrites   bool                   `protobuf:"varint,25,opt,name=repeats_writes,json=repeatsWrites,proto3" json:"repeats_writes,omitempty"`  // it knows KeyUpdate.caller in a conditional write
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -677,6 +678,13 @@ func (x *Welcome) GetTenant() string {
 func (x *Welcome) GetActorCalls() bool {
 	if x != nil {
 		return x.ActorCalls
+	}
+	return false
+}
+
+func (x *Welcome) GetRepeatsWrites() bool {
+	if x != nil {
+		return x.RepeatsWrites
 	}
 	return false
 }
@@ -4140,6 +4148,7 @@ type KeyAsk struct {
 	//	*KeyAsk_Update
 	//	*KeyAsk_TimeToLive
 	//	*KeyAsk_AcceptLoss
+	//	*KeyAsk_StopRenewing
 	Ask           isKeyAsk_Ask `protobuf_oneof:"ask"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4252,6 +4261,15 @@ func (x *KeyAsk) GetAcceptLoss() bool {
 	return false
 }
 
+func (x *KeyAsk) GetStopRenewing() *KeyUpdate {
+	if x != nil {
+		if x, ok := x.Ask.(*KeyAsk_StopRenewing); ok {
+			return x.StopRenewing
+		}
+	}
+	return nil
+}
+
 type isKeyAsk_Ask interface {
 	isKeyAsk_Ask()
 }
@@ -4284,6 +4302,10 @@ type KeyAsk_AcceptLoss struct {
 	AcceptLoss bool `protobuf:"varint,8,opt,name=accept_loss,json=acceptLoss,proto3,oneof"` // the tenant's replicated keys that were lost until now count as missing
 }
 
+type KeyAsk_StopRenewing struct {
+	StopRenewing *KeyUpdate `protobuf:"bytes,9,opt,name=stop_renewing,json=stopRenewing,proto3,oneof"` // the key and value of an update with node_renews
+}
+
 func (*KeyAsk_Latch) isKeyAsk_Ask() {}
 
 func (*KeyAsk_List) isKeyAsk_Ask() {}
@@ -4298,6 +4320,8 @@ func (*KeyAsk_TimeToLive) isKeyAsk_Ask() {}
 
 func (*KeyAsk_AcceptLoss) isKeyAsk_Ask() {}
 
+func (*KeyAsk_StopRenewing) isKeyAsk_Ask() {}
+
 // KeyUpdate is an atomic increment or compare-and-set. An SDK sends one twice only if it has a caller.
 type KeyUpdate struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -4309,11 +4333,12 @@ type KeyUpdate struct {
 	Expected    []byte                 `protobuf:"bytes,6,opt,name=expected,proto3" json:"expected,omitempty"`        // empty: the key must not exist
 	Value       []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`              // empty: delete the key
 	Interrupted bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // a resumed session sends only this for an unanswered update, which then fails
-	// An increment with a caller may be repeated, on any node. It counts once, and each response has the same sum.
-	Caller        uint64 `protobuf:"varint,9,opt,name=caller,proto3" json:"caller,omitempty"`                                       // random, and not 0. It has one increment under way at a time
-	Sequence      uint64 `protobuf:"varint,10,opt,name=sequence,proto3" json:"sequence,omitempty"`                                  // grows with each new increment of the caller
+	// An update with a caller may be repeated, on any node. It is applied once, and each response has the same result.
+	Caller        uint64 `protobuf:"varint,9,opt,name=caller,proto3" json:"caller,omitempty"`                                       // random, and not 0. It has one update under way at a time
+	Sequence      uint64 `protobuf:"varint,10,opt,name=sequence,proto3" json:"sequence,omitempty"`                                  // grows with each new update of the caller
 	AgeMs         uint64 `protobuf:"varint,11,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                           // since the first attempt began: 0 for that one, and at least 1 for a repetition
 	ModeIsDefault bool   `protobuf:"varint,12,opt,name=mode_is_default,json=modeIsDefault,proto3" json:"mode_is_default,omitempty"` // the program named no mode, so an existing key keeps its own. The mode 0 implies it
+	NodeRenews    bool   `protobuf:"varint,13,opt,name=node_renews,json=nodeRenews,proto3" json:"node_renews,omitempty"`            // the key is a lock, which the node renews while the session's process runs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4428,6 +4453,13 @@ func (x *KeyUpdate) GetAgeMs() uint64 {
 func (x *KeyUpdate) GetModeIsDefault() bool {
 	if x != nil {
 		return x.ModeIsDefault
+	}
+	return false
+}
+
+func (x *KeyUpdate) GetNodeRenews() bool {
+	if x != nil {
+		return x.NodeRenews
 	}
 	return false
 }
@@ -6668,7 +6700,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xb0\a\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xd7\a\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6699,7 +6731,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\fkey_promises\x18\x16 \x01(\bR\vkeyPromises\x12\x16\n" +
 	"\x06tenant\x18\x17 \x01(\tR\x06tenant\x12\x1f\n" +
 	"\vactor_calls\x18\x18 \x01(\bR\n" +
-	"actorCalls\x12\x16\n" +
+	"actorCalls\x12%\n" +
+	"\x0erepeats_writes\x18\x19 \x01(\bR\rrepeatsWrites\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
@@ -7048,7 +7081,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x18\n" +
 	"\acreated\x18\x05 \x01(\x04R\acreated\x12\x14\n" +
 	"\x05lease\x18\x06 \x01(\x04R\x05lease\x12\x18\n" +
-	"\adeleted\x18\a \x01(\bR\adeleted\"\xc1\x02\n" +
+	"\adeleted\x18\a \x01(\bR\adeleted\"\xfc\x02\n" +
 	"\x06KeyAsk\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12)\n" +
@@ -7062,8 +7095,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\ftime_to_live\x18\a \x01(\fH\x00R\n" +
 	"timeToLive\x12!\n" +
 	"\vaccept_loss\x18\b \x01(\bH\x00R\n" +
-	"acceptLossB\x05\n" +
-	"\x03ask\"\xcf\x02\n" +
+	"acceptLoss\x129\n" +
+	"\rstop_renewing\x18\t \x01(\v2\x12.yr.wire.KeyUpdateH\x00R\fstopRenewingB\x05\n" +
+	"\x03ask\"\xf0\x02\n" +
 	"\tKeyUpdate\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x1f\n" +
@@ -7078,7 +7112,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\bsequence\x18\n" +
 	" \x01(\x04R\bsequence\x12\x15\n" +
 	"\x06age_ms\x18\v \x01(\x04R\x05ageMs\x12&\n" +
-	"\x0fmode_is_default\x18\f \x01(\bR\rmodeIsDefault\"b\n" +
+	"\x0fmode_is_default\x18\f \x01(\bR\rmodeIsDefault\x12\x1f\n" +
+	"\vnode_renews\x18\r \x01(\bR\n" +
+	"nodeRenews\"b\n" +
 	"\bKeyLatch\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05write\x18\x02 \x01(\bR\x05write\x12\x18\n" +
@@ -7455,39 +7491,40 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	44, // 38: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
 	45, // 39: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
 	42, // 40: yr.wire.KeyAsk.update:type_name -> yr.wire.KeyUpdate
-	27, // 41: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	47, // 42: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	5,  // 43: yr.wire.Demand.options:type_name -> yr.wire.Options
-	51, // 44: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
-	78, // 45: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
-	52, // 46: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
-	52, // 47: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
-	79, // 48: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
-	49, // 49: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
-	69, // 50: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	80, // 51: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 52: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	81, // 53: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	57, // 54: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 55: yr.wire.Hire.options:type_name -> yr.wire.Options
-	82, // 56: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	27, // 57: yr.wire.Hired.status:type_name -> yr.wire.Status
-	83, // 58: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	84, // 59: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	57, // 60: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	27, // 61: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	58, // 62: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 63: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	57, // 64: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	85, // 65: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	86, // 66: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
-	11, // 67: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
-	52, // 68: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	42, // 41: yr.wire.KeyAsk.stop_renewing:type_name -> yr.wire.KeyUpdate
+	27, // 42: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	47, // 43: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	5,  // 44: yr.wire.Demand.options:type_name -> yr.wire.Options
+	51, // 45: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
+	78, // 46: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
+	52, // 47: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
+	52, // 48: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
+	79, // 49: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
+	49, // 50: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
+	69, // 51: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	80, // 52: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 53: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	81, // 54: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	57, // 55: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 56: yr.wire.Hire.options:type_name -> yr.wire.Options
+	82, // 57: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	27, // 58: yr.wire.Hired.status:type_name -> yr.wire.Status
+	83, // 59: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	84, // 60: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	57, // 61: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	27, // 62: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	58, // 63: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 64: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	57, // 65: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	85, // 66: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	86, // 67: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
+	11, // 68: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
+	52, // 69: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -7518,6 +7555,7 @@ func file_pkg_wire_control_proto_init() {
 		(*KeyAsk_Update)(nil),
 		(*KeyAsk_TimeToLive)(nil),
 		(*KeyAsk_AcceptLoss)(nil),
+		(*KeyAsk_StopRenewing)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

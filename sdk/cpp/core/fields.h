@@ -17,8 +17,8 @@ namespace Welcome { enum { kVersion = 1, kJob = 2, kNode = 3, kNodeIp = 4, kResu
     kInlinePutBudget = 7, kInlinePutMax = 8, kInlineResultMax = 9, kServerVersion = 10, kResumed = 11, kLogDir = 12,
     kAssignment = 13, kStoreCapacity = 14, kPrefix = 15, kChecksKeys = 16, kTls = 17, kMemoryOnly = 18,
     kTraces = 19, kSampleRatio = 20, kEdition = 21, kKeyPromises = 22, kTenant = 23, kActorCalls = 24,
-    kLimits = 120, kKnowsImages = 121, kSecondHolders = 155, kExtendedCalls = 160, kCallControl = 170,
-    kCountsHandles = 190 }; }
+    kRepeatsWrites = 25, kLimits = 120, kKnowsImages = 121, kSecondHolders = 155, kExtendedCalls = 160,
+    kCallControl = 170, kCountsHandles = 190 }; }
 namespace LabelTest { enum { kOp = 1, kKey = 2, kValues = 3 }; }
 namespace Affinity { enum { kKind = 1, kType = 2, kScope = 3, kTests = 4 }; }
 namespace Port { enum { kNumber = 1, kProtocol = 2 }; }
@@ -58,9 +58,9 @@ namespace KeyLatch { enum { kKey = 1, kWrite = 2, kRelease = 3, kOwner = 4 }; }
 namespace KeyList { enum { kPrefix = 1, kLimit = 2, kCursor = 3 }; }
 namespace KeyStats { enum { kKeys = 1 }; }
 namespace KeyUpdate { enum { kKey = 1, kMode = 2, kTtlSeconds = 3, kIncrement = 4, kAmount = 5, kExpected = 6,
-    kValue = 7, kInterrupted = 8, kCaller = 9, kSequence = 10, kAgeMs = 11, kModeIsDefault = 12 }; }
+    kValue = 7, kInterrupted = 8, kCaller = 9, kSequence = 10, kAgeMs = 11, kModeIsDefault = 12, kNodeRenews = 13 }; }
 namespace KeyAsk { enum { kTimeoutMs = 1, kLatch = 2, kList = 3, kStat = 4, kInvalidate = 5, kUpdate = 6,
-    kTimeToLive = 7, kAcceptLoss = 8 }; }
+    kTimeToLive = 7, kAcceptLoss = 8, kStopRenewing = 9 }; }
 namespace KeyStat { enum { kKey = 1, kSize = 2, kVersion = 3, kMode = 4, kConsistency = 5, kSealed = 6,
     kExpiresMs = 7, kReferences = 8, kHome = 9, kKeeper = 10, kSecondHolder = 11 }; }
 namespace KeyAnswer { enum { kStatus = 1, kKeys = 2, kCursor = 3, kApplied = 4, kNumber = 5, kVersion = 6 }; }

@@ -24,9 +24,9 @@ WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"
     9: ("inline_result_max", "u"), 10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"),
     13: ("assignment", "y"), 14: ("store_capacity", "u"), 15: ("prefix", "s"), 16: ("checks_keys", "b"),
     17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 21: ("edition", "s"),
-    22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 120: ("limits", "b"),
-    121: ("knows_images", "b"), 155: ("second_holders", "b"), 160: ("extended_calls", "b"), 170: ("call_control", "b"),
-    190: ("counts_handles", "b")}
+    22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 25: ("repeats_writes", "b"),
+    120: ("limits", "b"), 121: ("knows_images", "b"), 155: ("second_holders", "b"), 160: ("extended_calls", "b"),
+    170: ("call_control", "b"), 190: ("counts_handles", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}
 AFFINITY: dict[int, Any] = {1: ("kind", "u"), 2: ("type", "u"), 3: ("scope", "u"), 4: ("tests", [LABEL_TEST])}
 PORT: dict[int, Any] = {1: ("number", "u"), 2: ("protocol", "s")}
@@ -82,10 +82,10 @@ KEY_LIST: dict[int, Any] = {1: ("prefix", "y"), 2: ("limit", "u"), 3: ("cursor",
 KEY_STATS: dict[int, Any] = {1: ("keys", ["y"])}
 KEY_UPDATE: dict[int, Any] = {1: ("key", "y"), 2: ("mode", "u"), 3: ("ttl_seconds", "u"), 4: ("increment", "b"),
     5: ("amount", "i"), 6: ("expected", "y"), 7: ("value", "y"), 8: ("interrupted", "b"), 9: ("caller", "u"),
-    10: ("sequence", "u"), 11: ("age_ms", "u"), 12: ("mode_is_default", "b")}
+    10: ("sequence", "u"), 11: ("age_ms", "u"), 12: ("mode_is_default", "b"), 13: ("node_renews", "b")}
 KEY_ASK: dict[int, Any] = {1: ("timeout_ms", "u"), 2: ("latch", KEY_LATCH), 3: ("list", KEY_LIST),
     4: ("stat", KEY_STATS), 5: ("invalidate", "y"), 6: ("update", KEY_UPDATE), 7: ("time_to_live", "y"),
-    8: ("accept_loss", "b")}
+    8: ("accept_loss", "b"), 9: ("stop_renewing", KEY_UPDATE)}
 KEY_STAT: dict[int, Any] = {1: ("key", "y"), 2: ("size", "u"), 3: ("version", "u"), 4: ("mode", "u"),
     5: ("consistency", "u"), 6: ("sealed", "b"), 7: ("expires_ms", "i"), 8: ("references", "u"), 9: ("home", "s"),
     10: ("keeper", "s"), 11: ("second_holder", "s")}
