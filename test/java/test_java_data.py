@@ -1,12 +1,14 @@
 """Keys and streams with Python at the other end."""
 
+import os
 import re
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
-from node import Node, tls_values, until
+from node import Node, pause, tls_values, until
 
 PYTHON_END = """
 import os, subprocess, sys, msgpack, yr
@@ -63,6 +65,20 @@ def test_a_client_continues_on_another_node_and_counts_each_increment_once(node,
             until(lambda: add(0).isdigit())
             assert add(100) == ("111" if during == "11" else "101")
         assert client.returncode == 0
+
+
+def test_a_conditional_write_without_a_response_can_be_repeated(node, tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("yr")).start() as own:
+        command = node.java("org.yuanrong.test.RepeatedWrite", *own.server_address.split(":"))
+        with subprocess.Popen(command, env=own.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+            assert client.stdout.readline() == "true\n"
+            daemon = pause(own.daemon())
+            try:
+                print(file=client.stdin, flush=True)
+                assert client.stdout.readline() == "pending\n"
+            finally:
+                os.kill(daemon, signal.SIGKILL)
+            assert client.stdout.readline() == "true true\n"
 
 
 def test_a_lost_key_has_its_own_exception(node, tmp_path_factory):

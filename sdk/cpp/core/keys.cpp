@@ -557,8 +557,10 @@ yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_bytes expec
     return yr_key_swap(session, key, expected, value, options, timeout_ms, applied, nullptr);
 }
 
-yr_code yr_key_swap(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value, const yr_key_options *options,
-                    int64_t timeout_ms, int *applied, uint64_t *version) {
+static yr_code SwapKey(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
+                       const yr_key_options *options, yr_attempt attempt, int64_t timeout_ms, int *applied,
+                       uint64_t *version) {
+    namespace F = pb::KeyUpdate;
     return Guard([&] {
         Required(applied, "applied");
         if (const size_t size = std::max(expected.size, value.size); size > kMaxConditionalValue) {
@@ -566,11 +568,28 @@ yr_code yr_key_swap(yr_session *session, yr_bytes key, yr_bytes expected, yr_byt
                         "a conditional write takes values of up to 4096 bytes, not " + std::to_string(size));
         }
         ProtoWriter update;
-        update.Text(pb::KeyUpdate::kExpected, Of(expected)).Text(pb::KeyUpdate::kValue, Of(value));
+        update.Text(F::kExpected, Of(expected)).Text(F::kValue, Of(value));
+        if (attempt.caller) {
+            if (!From(session).welcome().repeats_writes) {
+                throw Error(kVersionMismatch, "this node is too old to repeat a conditional write; upgrade it to 0.6");
+            }
+            update.Int(F::kCaller, attempt.caller).Int(F::kSequence, attempt.sequence).Int(F::kAgeMs, attempt.age_ms);
+        }
         const std::string response = UpdateKey(session, key, update, options, timeout_ms);
         *applied = ProtoReader(response).Int(pb::KeyAnswer::kApplied);
         if (version) *version = ProtoReader(response).Int(pb::KeyAnswer::kVersion);
     });
+}
+
+yr_code yr_key_swap(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value, const yr_key_options *options,
+                    int64_t timeout_ms, int *applied, uint64_t *version) {
+    return SwapKey(session, key, expected, value, options, {}, timeout_ms, applied, version);
+}
+
+yr_code yr_key_compare_and_set_once(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
+                                    const yr_key_options *options, yr_attempt attempt, int64_t timeout_ms,
+                                    int *applied) {
+    return SwapKey(session, key, expected, value, options, attempt, timeout_ms, applied, nullptr);
 }
 
 yr_code yr_keys_accept_loss(yr_session *session, int64_t timeout_ms) {
@@ -578,6 +597,12 @@ yr_code yr_keys_accept_loss(yr_session *session, int64_t timeout_ms) {
         RequirePromises(From(session));
         SendKeyAsk(session, ProtoWriter().Int(pb::KeyAsk::kAcceptLoss, true), timeout_ms);
     });
+}
+
+int yr_keys_repeat_writes(yr_session *session) {
+    bool known = false;
+    Guard([&] { known = From(session).welcome().repeats_writes; });
+    return known;
 }
 
 int yr_keys_have_promises(yr_session *session) {

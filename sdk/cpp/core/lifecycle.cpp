@@ -60,6 +60,7 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.memory_only = message.Int(F::kMemoryOnly);
     welcome.second_holders = message.Int(F::kSecondHolders);
     welcome.key_promises = message.Int(F::kKeyPromises);
+    welcome.repeats_writes = message.Int(F::kRepeatsWrites);
     welcome.call_control = message.Int(F::kCallControl);
     welcome.limits = message.Int(F::kLimits);
     welcome.tls = message.Int(F::kTls);

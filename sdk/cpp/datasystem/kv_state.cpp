@@ -14,39 +14,42 @@ using Wall = std::chrono::system_clock;
 
 constexpr const char *kUpdatesRule = yr::core::edition::kDurableUpdates.name;
 
-// An increment that got no response. Its caller is never used for another, because it may be repeated at any time.
+// Sends one attempt at an update. The result is a counter's sum, or whether a conditional write was applied.
+template <typename Result>
+using Sender = std::function<yr_code(yr_session *, yr_attempt, int64_t timeoutMs, Result &)>;
+
+// An update that got no response. Its caller is never used for another, because it may be repeated at any time.
+template <typename Result>
 struct Unanswered {
     Status cause;  // of the first attempt
     Connector connect;
-    std::string key;
-    int64_t amount;
-    yr_key_options options;
+    Sender<Result> send;
     yr_attempt first;
     Steady::time_point began;
     Wall::time_point beganOnWall;  // too low an age could count twice, and Steady stops while the machine is suspended
 
-    Status Repeat(Steady::time_point deadline, int64_t &sum) const {
+    Status Repeat(Steady::time_point deadline, Result &result) const {
         Status last = cause;
         for (Pauses pauses(deadline); pauses.Sleep();) {
-            last = Send(deadline, sum);
+            last = Send(deadline, result);
             if (last.IsOk()) return last;
             if (!MayPass(last)) break;
         }
         return {MayPass(last) ? last.GetCode() : K_RPC_UNAVAILABLE,
-                last.GetMsg() + "; the outcome is unknown, so use this increment's retry, or read the key"};
+                last.GetMsg() + "; the outcome is unknown, so use this call's retry, or read the key"};
     }
 
-    Status Send(Steady::time_point deadline, int64_t &sum) const {
+    Status Send(Steady::time_point deadline, Result &result) const {
         LinkPtr link;
         DS_TRY(connect(link));
         yr_attempt attempt = first;
         attempt.age_ms = std::max((Steady::now() - began) / Millis(1), (Wall::now() - beganOnWall) / Millis(1)) + 1;
         const int64_t leftMs = std::max<int64_t>((deadline - Steady::now()) / Millis(1), 1);
-        return StatusOf(yr_key_increment_once(link->session, Borrow(key), amount, &options, attempt, leftMs, &sum));
+        return StatusOf(send(link->session, attempt, leftMs, result));
     }
 };
 
-// A counter remembers only its recent callers, so a session reuses as few as it can.
+// A key remembers only its recent callers, so a session reuses as few as it can.
 yr_attempt NextAttempt(Link &link) {
     std::lock_guard lock(link.counting);
     if (link.idleCallers.empty()) {
@@ -73,10 +76,33 @@ Status UpdateOptions(const Link &link, const SetParam &param, yr_key_options &op
     return Status::OK();
 }
 
+// Sends an update so that it is applied once. It sets `retry` if the outcome stays unknown.
+template <typename Result>
+Status ApplyOnce(Client &client, Link &link, const Sender<Result> &send, Result &result,
+                 std::function<Status(Result &)> &retry) {
+    const yr_attempt attempt = NextAttempt(link);
+    const auto began = Steady::now();
+    const auto beganOnWall = Wall::now();
+    const yr_code code = send(link.session, attempt, link.timeoutMs, result);
+    if (!IsUnanswered(code)) {
+        std::lock_guard lock(link.counting);
+        link.idleCallers.push_back(attempt);
+        return StatusOf(code);
+    }
+
+    const Unanswered<Result> update{Failure(code), client.ConnectorOfThread(), send, attempt, began, beganOnWall};
+    const Millis timeout(link.timeoutMs);
+    const Status status =
+        yr_edition_has(link.session, kUpdatesRule) ? update.Repeat(began + timeout, result) : update.cause;
+    if (status.IsError()) retry = [=](Result &later) { return update.Repeat(Steady::now() + timeout, later); };
+    return status;
+}
+
 // Null stands for a key that does not exist.
 Status ConditionalWrite(Client &client, const std::string &key, const StringView *expected, const StringView *value,
-                        bool &applied, const SetParam &param) {
+                        bool &applied, const SetParam &param, WriteRetry &retry) {
     applied = false;
+    retry = nullptr;
     LinkPtr link;
     yr_key_options options{};
     DS_TRY(CheckKey(key));
@@ -85,12 +111,17 @@ Status ConditionalWrite(Client &client, const std::string &key, const StringView
     }
     DS_TRY(client.Connect(link));
     DS_TRY(UpdateOptions(*link, param, options));
-    auto bytes = [](const StringView *given) { return given ? yr_bytes{given->data(), given->size()} : yr_bytes{}; };
-    int matched = 0;
-    const yr_code code = yr_key_compare_and_set(link->session, Borrow(key), bytes(expected), bytes(value), &options,
-                                                link->timeoutMs, &matched);
-    applied = matched;
-    return StatusOf(code);
+    auto copy = [](const StringView *given) { return given ? std::string(given->data(), given->size()) : ""; };
+    const std::string before = copy(expected), after = copy(value);
+    const Sender<bool> send = [=](yr_session *session, yr_attempt attempt, int64_t timeoutMs, bool &result) {
+        int matched = 0;
+        const yr_code code = yr_key_compare_and_set_once(session, Borrow(key), Borrow(before), Borrow(after), &options,
+                                                         attempt, timeoutMs, &matched);
+        result = matched;
+        return code;
+    };
+    if (!yr_keys_repeat_writes(link->session)) return StatusOf(send(link->session, {}, link->timeoutMs, applied));
+    return ApplyOnce(client, *link, send, applied, retry);
 }
 
 }  // namespace
@@ -108,27 +139,11 @@ Status KVClient::Increment(const std::string &key, int64_t amount, int64_t &sum,
     DS_TRY(CheckKey(key));
     DS_TRY(client_->Connect(link));
     DS_TRY(UpdateOptions(*link, param, options));
-    if (!yr_keys_have_promises(link->session)) {
-        return StatusOf(yr_key_increment(link->session, Borrow(key), amount, &options, link->timeoutMs, &sum));
-    }
-    const yr_attempt attempt = NextAttempt(*link);
-    const auto began = Steady::now();
-    const auto beganOnWall = Wall::now();
-    const yr_code code =
-        yr_key_increment_once(link->session, Borrow(key), amount, &options, attempt, link->timeoutMs, &sum);
-    if (!IsUnanswered(code)) {
-        std::lock_guard lock(link->counting);
-        link->idleCallers.push_back(attempt);
-        return StatusOf(code);
-    }
-
-    const Unanswered increment{Failure(code), client_->ConnectorOfThread(), key, amount, options, attempt, began,
-                               beganOnWall};
-    const Millis timeout(link->timeoutMs);
-    const Status status =
-        yr_edition_has(link->session, kUpdatesRule) ? increment.Repeat(began + timeout, sum) : increment.cause;
-    if (status.IsError()) retry = [=](int64_t &total) { return increment.Repeat(Steady::now() + timeout, total); };
-    return status;
+    const Sender<int64_t> send = [=](yr_session *session, yr_attempt attempt, int64_t timeoutMs, int64_t &result) {
+        return yr_key_increment_once(session, Borrow(key), amount, &options, attempt, timeoutMs, &result);
+    };
+    if (!yr_keys_have_promises(link->session)) return StatusOf(send(link->session, {}, link->timeoutMs, sum));
+    return ApplyOnce(*client_, *link, send, sum, retry);
 }
 
 Status KVClient::AcceptLoss() {
@@ -138,17 +153,35 @@ Status KVClient::AcceptLoss() {
 }
 
 Status KVClient::SetIfAbsent(const std::string &key, const StringView &val, bool &applied, const SetParam &param) {
-    return ConditionalWrite(*client_, key, nullptr, &val, applied, param);
+    WriteRetry unused;
+    return SetIfAbsent(key, val, applied, param, unused);
+}
+
+Status KVClient::SetIfAbsent(const std::string &key, const StringView &val, bool &applied, const SetParam &param,
+                             WriteRetry &retry) {
+    return ConditionalWrite(*client_, key, nullptr, &val, applied, param, retry);
 }
 
 Status KVClient::CompareAndSet(const std::string &key, const StringView &expected, const StringView &val, bool &applied,
                                const SetParam &param) {
-    return ConditionalWrite(*client_, key, &expected, &val, applied, param);
+    WriteRetry unused;
+    return CompareAndSet(key, expected, val, applied, param, unused);
+}
+
+Status KVClient::CompareAndSet(const std::string &key, const StringView &expected, const StringView &val, bool &applied,
+                               const SetParam &param, WriteRetry &retry) {
+    return ConditionalWrite(*client_, key, &expected, &val, applied, param, retry);
 }
 
 Status KVClient::CompareAndDelete(const std::string &key, const StringView &expected, bool &applied) {
-    return ConditionalWrite(*client_, key, &expected, nullptr, applied,
-                            {WriteMode::MEMORY_ONLY});  // it deletes a key of any mode
+    WriteRetry unused;
+    return CompareAndDelete(key, expected, applied, unused);
+}
+
+Status KVClient::CompareAndDelete(const std::string &key, const StringView &expected, bool &applied,
+                                  WriteRetry &retry) {
+    const SetParam anyMode{WriteMode::MEMORY_ONLY};  // a deletion ignores the mode
+    return ConditionalWrite(*client_, key, &expected, nullptr, applied, anyMode, retry);
 }
 
 Status KVClient::TimeToLive(const std::string &key, int64_t &milliseconds) {

@@ -22,7 +22,8 @@ var ErrOutcomeUnknown = errors.New("the outcome is unknown, so read the key befo
 
 // CompareAndSet writes value only if the key has the expected one, and reports whether it had. Each has 1 to 4096
 // bytes, or is nil for a key that does not exist, so a nil value deletes the key. The options are [Mode] and [TTL].
-// Without a [Mode], an existing key keeps its own, and from edition 0.5 on a new key is [Durable].
+// Without a [Mode], an existing key keeps its own, and from edition 0.5 on a new key is [Durable]. From that edition
+// on, a write without a response is repeated as by [PendingWriteError.Retry].
 func (c *Client) CompareAndSet(ctx context.Context, key string, expected, value []byte, options ...SetOption) (bool, error) {
 	for _, v := range [][]byte{expected, value} {
 		if v != nil && (len(v) == 0 || len(v) > wire.MaxInlinePut) {
@@ -33,12 +34,12 @@ func (c *Client) CompareAndSet(ctx context.Context, key string, expected, value 
 	if err := c.prepare(ctx, u, options); err != nil {
 		return false, err
 	}
-	answer, err := c.update(ctx, u)
+	answer, err := c.applyOnce(ctx, u)
 	return answer.GetApplied(), err
 }
 
 // SetIfAbsent creates a key with a value of 1 to 4096 bytes, and reports whether this call did. Unlike a write with
-// [IfAbsent], it is not repeated after a restart of the daemon, so the winner is never told that it has lost.
+// [IfAbsent], it never tells the winner that it has lost, even after a restart of the daemon.
 func (c *Client) SetIfAbsent(ctx context.Context, key string, value []byte, options ...SetOption) (bool, error) {
 	if value == nil {
 		return false, badConditionalValue(value)

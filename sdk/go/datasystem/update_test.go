@@ -2,6 +2,7 @@ package datasystem_test
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -93,6 +94,32 @@ func TestUpdates(t *testing.T) {
 		require.EqualValues(t, writers*each, sum)
 	})
 
+	t.Run("a conditional write has its result after a crash of the daemon", func(t *testing.T) {
+		const writers, each = 8, 25
+		daemon := cluster.Child()
+		var group errgroup.Group
+		var begun atomic.Int64
+		for writer := range writers {
+			group.Go(func() error {
+				var before []byte
+				for step := range byte(each) {
+					applied, err := c.CompareAndSet(ctx, fmt.Sprint("writer:", writer), before, []byte{step})
+					if step == 0 && begun.Add(1) == writers {
+						err = syscall.Kill(daemon, syscall.SIGKILL)
+					}
+					if err != nil {
+						return err
+					}
+					assert.True(t, applied, "step %d of writer %d", step, writer)
+					before = []byte{step}
+				}
+				return nil
+			})
+		}
+		require.NoError(t, group.Wait())
+		cluster.Restarted(daemon)
+	})
+
 	t.Run("holders of a lock take turns, and their fences grow", func(t *testing.T) {
 		var last atomic.Uint64
 		var group errgroup.Group
@@ -124,8 +151,9 @@ func TestUpdates(t *testing.T) {
 		require.NoError(t, lock.Release())
 	})
 
-	t.Run("a paused daemon costs a lock, and leaves an increment to retry", func(t *testing.T) {
+	t.Run("a paused daemon costs a lock, and leaves updates to retry", func(t *testing.T) {
 		daemon := cluster.Child()
+		require.NoError(t, c.Set(ctx, "swapped", []byte("a")))
 		lock, err := c.Lock(ctx, "paused", time.Second, time.Minute)
 		require.NoError(t, err)
 		require.NoError(t, fault.Pause(daemon))
@@ -139,11 +167,19 @@ func TestUpdates(t *testing.T) {
 		_, err = c.Increment(brief, "pending", 5)
 		var pending *datasystem.PendingIncrementError
 		require.ErrorAs(t, err, &pending)
+		brief, cancel = context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_, err = c.CompareAndSet(brief, "swapped", []byte("a"), []byte("b"))
+		var write *datasystem.PendingWriteError
+		require.ErrorAs(t, err, &write)
 		require.NoError(t, syscall.Kill(daemon, syscall.SIGCONT))
 		for range 2 {
 			sum, err := pending.Retry(ctx)
 			require.NoError(t, err)
 			require.EqualValues(t, 5, sum)
+			applied, err := write.Retry(ctx)
+			require.NoError(t, err)
+			require.True(t, applied)
 		}
 	})
 }

@@ -195,17 +195,31 @@ YR_JNI(void, DataSystem, unlock)(JNIEnv *env, jclass, jobject lock) {
 
 YR_JNI(jboolean, DataSystem, compareAndSet)
 (JNIEnv *env, jclass, jobject owner, jstring key, jobject expected, jint expectedSize, jobject value, jint size,
- jint writeMode, jlong ttl) {
+ jint writeMode, jlong ttl, jlongArray retryNumber) {
     bool applied = false;
     RunChecked(env, [&] {
         auto client = KVClientOf(env, owner);
         auto copy = [&](jobject bytes, jint count) { return std::string(Source(env, bytes, count).data(), count); };
         const std::string name = Text(env, key);
         ds::SetParam param{ds::WriteMode(writeMode), uint32_t(ttl)};
-        if (!expected) return client->SetIfAbsent(name, copy(value, size), applied, param);
-        if (!value) return client->CompareAndDelete(name, copy(expected, expectedSize), applied);
-        return client->CompareAndSet(name, copy(expected, expectedSize), copy(value, size), applied, param);
+        ds::WriteRetry retry;
+        const ds::Status status = [&] {
+            if (!expected) return client->SetIfAbsent(name, copy(value, size), applied, param, retry);
+            if (!value) return client->CompareAndDelete(name, copy(expected, expectedSize), applied, retry);
+            return client->CompareAndSet(name, copy(expected, expectedSize), copy(value, size), applied, param, retry);
+        }();
+        if (retry) {
+            const jlong number = Own(std::make_shared<ds::WriteRetry>(std::move(retry)));
+            env->SetLongArrayRegion(retryNumber, 0, 1, &number);
+        }
+        return status;
     });
+    return applied;
+}
+
+YR_JNI(jboolean, DataSystem, retryWrite)(JNIEnv *env, jclass, jobject retry) {
+    bool applied = false;
+    RunChecked(env, [&] { return (*Owned<ds::WriteRetry>(env, retry, "conditional write"))(applied); });
     return applied;
 }
 

@@ -105,6 +105,36 @@ TEST(State, TheCountIsExactAfterACrashOfTheDaemon) {
     }
 }
 
+TEST(State, AConditionalWriteHasItsResultAfterACrashOfTheDaemon) {
+    for (const std::string edition : {"0.5", "0.4"}) {
+        Cluster cluster;
+        ASSERT_DONE(SetEdition(edition));
+        Connected<KVClient> client(At(cluster));
+        ASSERT_DONE(SetEdition(""));
+        const SetParam durable{WriteMode::DURABLE};
+        InThreads(8, [&](int thread) {
+            const std::string key = "writer-" + std::to_string(thread);
+            bool applied = false;
+            ASSERT_DONE(client.SetIfAbsent(key, "0", applied, durable));
+            for (int i = 0; i < 20; i++) {
+                const std::string before = std::to_string(i), after = std::to_string(i + 1);
+                WriteRetry retry;
+                if (Status status = client.CompareAndSet(key, before, after, applied, durable, retry);
+                    status.IsError()) {
+                    ASSERT_TRUE(retry && edition == "0.4") << status;
+                    ASSERT_DONE(retry(applied));
+                }
+                ASSERT_TRUE(applied) << key << " was not " << before;
+                if (int64_t sum = 0; i == 0) {
+                    ASSERT_DONE(client.Increment("writers", 1, sum, durable));
+                    if (sum == 8) cluster.Signal(SIGKILL);
+                }
+            }
+            EXPECT_EQ(ValueOf(client, key), "20");
+        });
+    }
+}
+
 TEST(KeyLock, HoldersTakeTurnsAndTheirFencesGrow) {
     Connected<KVClient> client;
     std::atomic<uint64_t> last{0};

@@ -55,6 +55,8 @@ struct ReadParam {
 
 /// Repeats an increment so that it counts once in all. After an error the outcome is still unknown; call it again.
 using IncrementRetry = std::function<Status(int64_t &sum)>;
+/// The same for a conditional write.
+using WriteRetry = std::function<Status(bool &applied)>;
 
 /// Any number of threads may share a client. It outlives a restart of the daemon, and a fork.
 ///
@@ -125,8 +127,8 @@ public:
     /// only if this call creates the key.
     ///
     /// If writeMode is NONE_L2_CACHE, its default, an existing key keeps its mode. From edition 0.5 on, this call and
-    /// the conditional writes then create DURABLE keys, and an increment without a response is repeated until the
-    /// request's timeout, and counts once.
+    /// the conditional writes then create DURABLE keys, and a call without a response is repeated until the request's
+    /// timeout, and is applied once.
     ///
     /// After K_RPC_UNAVAILABLE or K_RPC_DEADLINE_EXCEEDED any of them was applied once or not at all. After any other
     /// error nothing was changed.
@@ -140,6 +142,12 @@ public:
     Status CompareAndSet(const std::string &key, const StringView &expected, const StringView &val, bool &applied,
                          const SetParam &param = {});
     Status CompareAndDelete(const std::string &key, const StringView &expected, bool &applied);
+    /// The same. They set `retry` if the outcome is unknown and the node has 0.6 or later, and clear it otherwise.
+    Status SetIfAbsent(const std::string &key, const StringView &val, bool &applied, const SetParam &param,
+                       WriteRetry &retry);
+    Status CompareAndSet(const std::string &key, const StringView &expected, const StringView &val, bool &applied,
+                         const SetParam &param, WriteRetry &retry);
+    Status CompareAndDelete(const std::string &key, const StringView &expected, bool &applied, WriteRetry &retry);
     /// Waits for a durable lock, which is not reentrant. K_TRY_AGAIN if somebody else still has it at the timeout.
     Status Lock(const std::string &key, KeyLock &lock, const LockParam &param = {});
     /// Lets all of the tenant's replicated keys that were lost until now count as missing.

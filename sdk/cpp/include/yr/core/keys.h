@@ -114,21 +114,27 @@ YR_C_API yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_by
 YR_C_API yr_code yr_key_swap(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
                              const yr_key_options *options, int64_t timeout_ms, int *applied, uint64_t *version);
 
-/* An attempt at an increment. All attempts with one caller and sequence count once together (pkg/wire/PROTOCOL.md). */
+/* An attempt at an update. All attempts with one caller and sequence count once together (pkg/wire/PROTOCOL.md). */
 typedef struct yr_attempt {
-    uint64_t caller;   /* random; 0: the increment is never repeated */
-    uint64_t sequence; /* grows with each new increment of the caller */
+    uint64_t caller;   /* random; 0: the update is never repeated */
+    uint64_t sequence; /* grows with each new update of the caller */
     uint64_t age_ms;   /* since the first attempt began: 0 for that one, and at least 1 for a repetition */
 } yr_attempt;
 
 YR_C_API yr_code yr_key_increment_once(yr_session *session, yr_bytes key, int64_t amount, const yr_key_options *options,
                                        yr_attempt attempt, int64_t timeout_ms, int64_t *sum);
+/* An attempt with a caller fails with 9012 unless yr_keys_repeat_writes is true. */
+YR_C_API yr_code yr_key_compare_and_set_once(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
+                                             const yr_key_options *options, yr_attempt attempt, int64_t timeout_ms,
+                                             int *applied);
 
 /* Lets the tenant's replicated keys that were lost until now count as missing. */
 YR_C_API yr_code yr_keys_accept_loss(yr_session *session, int64_t timeout_ms);
 
 /* Whether the node knows the promises, versions, callers and accepted losses. */
 YR_C_API int yr_keys_have_promises(yr_session *session);
+/* Whether the node knows the callers of conditional writes. */
+YR_C_API int yr_keys_repeat_writes(yr_session *session);
 
 /* The time until a key expires, or 0 if it never does. */
 YR_C_API yr_code yr_key_time_to_live(yr_session *session, yr_bytes key, int64_t timeout_ms, int64_t *milliseconds);

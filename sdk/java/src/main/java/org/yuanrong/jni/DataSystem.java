@@ -143,7 +143,7 @@ public final class DataSystem {
 
   public static native void unlock(NativeObject lock);
 
-  /** Either value may be null, which stands for a key that does not exist. */
+  /** Null stands for a key that does not exist. {@code retry} is as for {@link #increment}. */
   public static native boolean compareAndSet(
       NativeObject client,
       String key,
@@ -152,7 +152,10 @@ public final class DataSystem {
       Object value,
       int size,
       int writeMode,
-      long ttlSecond);
+      long ttlSecond,
+      long[] retry);
+
+  public static native boolean retryWrite(NativeObject retry);
 
   public static native long timeToLive(NativeObject client, String key);
 

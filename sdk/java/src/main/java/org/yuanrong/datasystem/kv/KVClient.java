@@ -23,8 +23,10 @@ import org.yuanrong.jni.Views;
  * them.
  *
  * <p>Without a write mode, an existing key keeps its own. From edition 0.5 on, increments and
- * conditional writes then create durable keys. After the status 1001 or 1002 the change was applied
- * once or not at all. After any other status nothing was changed.
+ * conditional writes then create durable keys, and are repeated until the request's timeout if they
+ * get no response. After the status 1001 or 1002 the change was applied once or not at all: see
+ * {@link PendingIncrementException} and {@link PendingWriteException}. After any other status
+ * nothing was changed.
  */
 public class KVClient implements AutoCloseable {
   private static final SetParam DEFAULTS = new SetParam();
@@ -102,8 +104,7 @@ public class KVClient implements AutoCloseable {
 
   /**
    * Adds to a counter atomically, and returns the sum. The value is a decimal {@code long}, and a
-   * missing key counts as 0. The time to live applies only if this call creates the key. In edition
-   * 0.5, an increment without a response is repeated until the request's timeout, and counts once.
+   * missing key counts as 0. The time to live applies only if this call creates the key.
    *
    * @throws PendingIncrementException if the outcome is unknown
    */
@@ -145,15 +146,7 @@ public class KVClient implements AutoCloseable {
 
   /** Creates a key with a value of up to 4096 bytes, and returns whether this call did. */
   public boolean setIfAbsent(String key, ByteBuffer value, SetParam param) {
-    return DataSystem.compareAndSet(
-        client,
-        key,
-        null,
-        0,
-        Views.source(value),
-        value.limit(),
-        writeMode(param),
-        param.getTtlSecond());
+    return writeIf(key, null, 0, Views.source(value), value.limit(), param);
   }
 
   public boolean compareAndSet(String key, ByteBuffer expected, ByteBuffer value) {
@@ -165,21 +158,25 @@ public class KVClient implements AutoCloseable {
    * bytes from 0 to the limit, and at most 4096.
    */
   public boolean compareAndSet(String key, ByteBuffer expected, ByteBuffer value, SetParam param) {
-    return DataSystem.compareAndSet(
-        client,
-        key,
-        Views.source(expected),
-        expected.limit(),
-        Views.source(value),
-        value.limit(),
-        writeMode(param),
-        param.getTtlSecond());
+    return writeIf(
+        key, Views.source(expected), expected.limit(), Views.source(value), value.limit(), param);
   }
 
   /** Deletes a key only if it has the expected value, and returns whether it had. */
   public boolean compareAndDelete(String key, ByteBuffer expected) {
-    return DataSystem.compareAndSet(
-        client, key, Views.source(expected), expected.limit(), null, 0, 0, 0);
+    return writeIf(key, Views.source(expected), expected.limit(), null, 0, DEFAULTS);
+  }
+
+  private boolean writeIf(
+      String key, Object expected, int expectedSize, Object value, int size, SetParam param) {
+    long[] retry = {0};
+    int mode = writeMode(param);
+    try {
+      return DataSystem.compareAndSet(
+          client, key, expected, expectedSize, value, size, mode, param.getTtlSecond(), retry);
+    } catch (DataSystemException e) {
+      throw retry[0] == 0 ? e : new PendingWriteException(e, this, new NativeObject(retry[0]));
+    }
   }
 
   /**
