@@ -144,6 +144,18 @@ class KeyLostError(YRRuntimeError):
     """A replicated key may be lost with its nodes. Write it again, or call ``KVClient.accept_loss``."""
 
 
+class KeyNotFoundError(YRRuntimeError):
+    """A key does not exist. An unreachable node or a lost key raises another class."""
+
+
+class KeyTimeoutError(KeyNotFoundError, YRTimeoutError):
+    """A key that ``yr.kv_read`` has waited for does not exist."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Releases before 0.6 lack this class, and their programs catch YRTimeoutError.
+        return _restore, (YRTimeoutError, self.args, {**self.__dict__, "_is_missing_key": True})
+
+
 class CancelError(YRError):
     """A stateless call was cancelled."""
 
@@ -262,7 +274,7 @@ class YRInvokeError(YRRuntimeError):
 
 
 def _restore(cls: type[YRError], args: tuple[Any, ...], state: dict[str, Any]) -> YRError:
-    error: YRError = blank(cls, args)
+    error: YRError = blank(KeyTimeoutError if state.get("_is_missing_key") else cls, args)
     error.__dict__.update(state)
     return error
 

@@ -23,8 +23,8 @@ from yr._core.protocol.wire import Failure, Place
 from yr._core.services.keys import COMMUNICATION, NOT_FOUND, PARAM_INVALID, REASONS
 from yr._core.transport.session import SessionLost
 from yr.config import CacheType
-from yr.err_type import ErrorCode
-from yr.exception import remote_error
+from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
+from yr.exception import KeyTimeoutError, remote_error
 from yr.runtime_holder import global_runtime
 
 if TYPE_CHECKING:
@@ -194,7 +194,7 @@ def kv_read(key: Any, timeout: float = DEFAULT_TIMEOUT) -> Any:
         timeout: how many seconds to wait for keys that do not exist yet; 0 does not wait, -1 waits for ever.
 
     Raises:
-        YRTimeoutError: (4005) a key does not exist; the text names it.
+        KeyNotFoundError: (4005) a key does not exist; the text names it. The error is also a ``YRTimeoutError``.
         KeyLostError: (422900) a replicated key may be lost.
         YRRuntimeError: not initialised, or a value cannot be had; (421002) its node is unreachable, so try again.
 
@@ -359,4 +359,5 @@ def _missing(keys: list[str], asked: int, timeout: float, prefix: str) -> Except
         f"Get timeout {int(timeout * 1000)}ms from datasystem, {how}: ({len(keys)}). "
         f"Failed objects: [ {' '.join(keys[:10])} ]"
     )
-    return _error(int(ErrorCode.ERR_GET_OPERATION_FAILED), text, prefix)
+    info = ErrorInfo(ErrorCode.ERR_GET_OPERATION_FAILED, ModuleCode.RUNTIME, text)
+    return KeyTimeoutError.from_error_info(info, prefix)

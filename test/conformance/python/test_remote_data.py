@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import time
 from typing import Any
 
 import pytest
 from yr._programs import discovery as _discovery
-from yr.datasystem import KVClient, ObjectClient, OutcomeUnknownError, StreamClient, WriteMode
+from yr.datasystem import KVClient, LockLostError, ObjectClient, OutcomeUnknownError, StreamClient, WriteMode
 
 
 @pytest.fixture(autouse=True)
@@ -45,6 +46,12 @@ def test_keys_objects_and_streams(cluster: Any) -> None:
     producer = streams.create_producer("far-stream")
     producer.send(b"element")
     assert [bytes(element) for element in consumer.receive(1, 60_000)] == [b"element"]
+
+
+@pytest.mark.known_fault("remote-busy-holder-loses-lock", raises=LockLostError)
+def test_a_busy_holder_keeps_its_lock(cluster: Any) -> None:
+    with connect(KVClient, cluster).lock("far-lock", ttl_second=2):
+        ctypes.PyDLL(None).sleep(3)  # it keeps the interpreter's lock
 
 
 @pytest.mark.long

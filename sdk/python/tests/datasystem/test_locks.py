@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import os
 import random
 import signal
+import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -14,7 +17,8 @@ import pytest
 from node import pause, until
 from yr._core.services.keys import COMMUNICATION
 from yr.datasystem import AsyncKVClient, KVClient, LockLostError, LockTimeoutError
-from yr.datasystem.lib import locks
+from yr.datasystem.lib import locks, status
+from yr.datasystem.lib.status import Failed
 
 
 @pytest.fixture(scope="module")
@@ -151,6 +155,139 @@ def test_a_holder_is_told_while_its_renewal_hangs(cluster, connect, name):
         assert lost.wait(60) and not lock.held()
         with pytest.raises(LockLostError, match="not renewed in time"):
             lock.release()
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+
+
+HOLDER = """
+import ctypes, os, sys
+from yr.datasystem import KVClient
+
+client = KVClient(sys.argv[1], int(sys.argv[2]))
+client.init()
+lock = client.lock(sys.argv[3], ttl_second=3, on_lost=lambda: os.write(1, b"lost\\n"))
+libc = ctypes.PyDLL(None)  # its calls keep the interpreter's lock
+for command in map(str.strip, sys.stdin):
+    if command == "fork" and not libc.fork():  # Python's handlers do not run, so the child keeps the connection
+        libc.getchar()
+        libc._exit(0)
+    if command in ("block", "fork"):
+        libc.write(1, b"blocked\\n", 8)
+        libc.read(0, ctypes.create_string_buffer(1), 1)
+    if command == "release":
+        lock.release()
+    os.write(1, f"{lock.held()}\\n".encode())
+"""
+
+
+class Holder:
+    """Another process that has a lock."""
+
+    def __init__(self, process: subprocess.Popen[str]) -> None:
+        self.process = process
+
+    def ask(self, command: str) -> str:
+        print(command, file=self.process.stdin, flush=True)
+        return self.read()
+
+    def read(self) -> str:
+        return self.process.stdout.readline().strip()
+
+
+@pytest.fixture
+def holder_of(address):
+    with contextlib.ExitStack() as stack:
+
+        def start(key: str) -> Holder:
+            command = [sys.executable, "-c", HOLDER, *map(str, (*address, key))]
+            env = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=env)
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            holder = Holder(process)
+            assert holder.ask("held") == "True"
+            return holder
+
+        yield start
+
+
+def test_the_node_renews_the_lock_of_a_busy_holder(client, name, holder_of):
+    holder = holder_of(key := name())
+    assert holder.ask("block") == "blocked"
+    with pytest.raises(LockTimeoutError):
+        client.lock(key, timeout=4)
+    assert holder.ask("") == "True"
+    assert holder.ask("release") == "False"
+    assert client.exist([key]) == [False]
+
+
+def test_a_restarted_daemon_is_told_of_a_lock_before_its_next_renewal(cluster, client, name):
+    with client.lock(key := name(), ttl_second=1000):
+        client.expire([key], 500)
+        cluster.crash()
+        until(lambda: client.ttl(key) > 500)
+
+
+def test_a_stopped_holder_loses_its_lock_and_knows_it_at_once(client, name, holder_of):
+    holder = holder_of(key := name())
+    assert holder.ask("block") == "blocked"
+    pause(holder.process.pid)
+    client.lock(key, timeout=None).release()  # the key is missing again, as if nobody had come between
+    holder.process.send_signal(signal.SIGCONT)
+    assert {holder.ask(""), holder.read()} == {"False", "lost"}
+    assert client.exist([key]) == [False]
+
+
+def test_a_dead_holder_loses_its_lock_although_a_child_has_its_connection(client, name, holder_of):
+    holder = holder_of(key := name())
+    assert holder.ask("fork") == "blocked"
+    holder.process.kill()
+    client.lock(key).release()
+
+
+def test_the_node_does_not_renew_a_lock_whose_release_has_failed(client, name, monkeypatch):
+    def refuse(_):
+        raise Failed(status.UNAVAILABLE, "refused")
+
+    lock = client.lock(key := name(), ttl_second=3)
+    with monkeypatch.context() as patch, pytest.raises(RuntimeError, match="expires within"):
+        patch.setattr(locks.Claim, "_delete", refuse)
+        lock.release()
+    client.lock(key).release()
+
+
+def test_a_dropped_lock_stays_held(connect, client, name):
+    connect(KVClient).lock(key := name(), ttl_second=1000)
+    gc.collect()
+    with pytest.raises(LockTimeoutError):
+        client.lock(key, timeout=0)
+    [claim] = [claim for claim in locks._watcher.claims if claim.key == key]
+    claim.release()
+
+
+@pytest.mark.parametrize("has_expired", [False, True])
+def test_after_a_suspension_a_lock_is_held_only_if_its_key_says_so(client, name, monkeypatch, has_expired):
+    clock = locks._clock
+    monkeypatch.setattr(locks, "_watcher", locks._Watcher())  # other locks keep the true time
+    lock = client.lock(key := name(), ttl_second=1000)
+    if has_expired:
+        client.delete([key])
+    with monkeypatch.context() as patch:
+        patch.setattr(locks, "_clock", lambda: clock() + 2000)
+        assert lock.held() is not has_expired
+        with pytest.raises(LockLostError) if has_expired else contextlib.nullcontext():
+            lock.release()
+
+
+def test_a_doubt_ends_while_the_node_does_not_answer(cluster, client, name, monkeypatch):
+    clock, daemon = locks._clock, cluster.daemon()
+    monkeypatch.setattr(locks, "_watcher", locks._Watcher())
+    monkeypatch.setattr(locks, "LONGEST_DOUBT", 0.1)
+    lock = client.lock(name(), ttl_second=1000)
+    pause(daemon)
+    try:
+        monkeypatch.setattr(locks, "_clock", lambda: clock() + 2000)
+        assert not lock.held()
     finally:
         os.kill(daemon, signal.SIGCONT)
 

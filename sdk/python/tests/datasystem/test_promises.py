@@ -140,6 +140,39 @@ def test_an_increment_without_a_response_counts_once(client, name, replace_respo
     assert client.increment(key) == 6
 
 
+def test_a_conditional_write_without_a_response_has_its_result(client, name, replace_responses):
+    key = name()
+    for expected, value, applied in [(None, "a", True), (None, "a", False), ("a", "b", True), ("b", None, True)]:
+        replace_responses(COMMUNICATION, COMMUNICATION)
+        assert client.compare_and_set(key, expected, value) is applied
+    assert client.exist([key]) == [False]
+
+
+def test_conditional_writes_have_their_results_after_a_crash(cluster, client, name):
+    keys = [name() for _ in range(8)]
+    for key in keys:
+        client.set_if_absent(key, "0")
+
+    def count(key):
+        for step in range(30):
+            assert client.compare_and_set(key, str(step), str(step + 1))
+            if key == keys[0] and step == 5:
+                cluster.crash()
+
+    with ThreadPoolExecutor(len(keys)) as pool:
+        list(pool.map(count, keys))
+    assert client.get(keys) == [b"30"] * len(keys)
+
+
+def test_a_conditional_write_is_not_repeated_on_an_older_node(client, name, replace_responses, monkeypatch):
+    monkeypatch.setitem(client._client._connection.keys._session.welcome, "repeats_writes", False)
+    replace_responses(COMMUNICATION)
+    with pytest.raises(OutcomeUnknownError, match="before you repeat the call") as caught:
+        client.set_if_absent(name(), "a")
+    with pytest.raises(OutcomeUnknownError, match="cannot be repeated"):
+        caught.value.retry()
+
+
 def test_any_error_after_an_unknown_outcome_leaves_it_unknown(client, name, replace_responses):
     replace_responses(COMMUNICATION, 9012)
     with pytest.raises(OutcomeUnknownError) as caught:
@@ -159,6 +192,10 @@ def test_without_an_edition_only_the_program_repeats_an_increment(address, name,
             with pytest.raises(OutcomeUnknownError) as caught:
                 await client.increment(name(), 5)
             assert await caught.value.retry() == 5
+            replace_responses(COMMUNICATION)
+            with pytest.raises(OutcomeUnknownError) as caught:
+                await client.set_if_absent(name(), "a")
+            assert await caught.value.retry() is True
 
     asyncio.run(main())
 

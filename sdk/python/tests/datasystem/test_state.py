@@ -3,7 +3,9 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from yr.datasystem import KVClient, OutcomeUnknownError, WriteMode
+import yr
+from yr._base.pickling import recipe
+from yr.datasystem import KeyNotFoundError, KVClient, OutcomeUnknownError, WriteMode
 
 LARGEST = 2**63 - 1
 
@@ -40,6 +42,34 @@ def test_an_update_cannot_change_the_write_mode(client, name):
     with pytest.raises(RuntimeError, match=r"created as NONE_L2_CACHE_EVICT \(CACHE\), and keeps its write mode"):
         client.increment(key, write_mode=WriteMode.DURABLE)
     assert client.increment(key) == 2
+
+
+def test_a_missing_key_has_its_own_class(cluster, client, name):
+    key = name()
+    for call in (client.get, client.get_buffers, lambda keys: client.expire(keys, 5), lambda _: client.ttl(key)):
+        with pytest.raises(KeyNotFoundError, match=r"^code: \[Key not found\]") as caught:
+            call([key])
+        assert isinstance(caught.value, RuntimeError)
+    with pytest.raises(RuntimeError, match="Not ready") as caught:
+        KVClient().get([key])
+    assert not isinstance(caught.value, KeyNotFoundError)
+
+    with cluster.driver():
+        with pytest.raises(yr.exception.YRInvokeError) as remote:
+            yr.get(yr.invoke(lambda: yr.kv_read(key, 0)).invoke())
+        with pytest.raises(KeyNotFoundError) as caught:
+            yr.kv_read(key, 0)
+    for error in (caught.value, remote.value.cause):
+        assert isinstance(error, KeyNotFoundError) and isinstance(error, yr.exception.YRTimeoutError)
+        assert error.code == 4005
+    assert b"KeyTimeoutError" not in recipe.dump(caught.value), "0.5.0 has no such class"
+
+
+def test_a_refused_name_says_how_to_encode_it(client):
+    for user in ("José", "auth0|123", "/api/v1"):
+        with pytest.raises(RuntimeError, match=r"encode\(\)\.hex\(\)"):
+            client.increment(f"rate:{user}")
+        assert client.increment(f"rate:{user.encode().hex()}") == 1
 
 
 def test_one_of_many_creates_a_key(client, name):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from yr.datasystem.errors import KeyNotFoundError
 from yr.datasystem.kv_client import KVClient
 from yr.datasystem.lib import state
 
@@ -26,8 +27,6 @@ def read(client: KVClient, keys: list[str]) -> list[memoryview | None]:
     """Return values without copying them, and ``None`` for each missing key, even if all are missing."""
     try:
         buffers = client.get_read_only_buffers(keys)
-    except RuntimeError as error:
-        if not str(error).startswith("code: [Key not found]"):
-            raise
+    except KeyNotFoundError:
         return [None] * len(keys)
     return [None if buffer is None else buffer.immutable_data() for buffer in buffers]

@@ -22,6 +22,7 @@ _LAZY_EXPORTS: dict[str, str] = {
     "AsyncKVClient": "async_kv_client",
     "OutcomeUnknownError": "errors",
     "KeyLostError": "errors",
+    "KeyNotFoundError": "errors",
     "Lock": "lock",
     "LockLostError": "errors",
     "LockTimeoutError": "errors",

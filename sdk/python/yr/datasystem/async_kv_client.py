@@ -95,28 +95,28 @@ class AsyncKVClient:
         self, key: str, amount: int = 1, write_mode: WriteMode | None = None, ttl_second: int = 0
     ) -> int:
         """Add to a counter atomically, and return the sum. After an unknown outcome, await the error's ``retry()``."""
-        return await self._increment(lambda: self._client.increment(key, amount, write_mode, ttl_second))
+        return await self._update(lambda: self._client.increment(key, amount, write_mode, ttl_second))
 
-    async def _increment(self, call: Callable[[], int]) -> int:
+    async def _update(self, call: Callable[[], _T]) -> _T:
         try:
             return await self._run(call)
         except OutcomeUnknownError as e:
             if repeat := e._repeat:
-                e._repeat = lambda: self._increment(repeat)
+                e._repeat = lambda: self._update(repeat)
             raise
 
     async def compare_and_set(
         self, key: str, expected: Any, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0
     ) -> bool:
         """Write ``val`` only if the key has the value ``expected``, and return whether it had."""
-        return await self._run(lambda: self._client.compare_and_set(key, expected, val, write_mode, ttl_second))
+        return await self._update(lambda: self._client.compare_and_set(key, expected, val, write_mode, ttl_second))
 
     async def set_if_absent(self, key: str, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0) -> bool:
         """Create a key, and return whether this call did."""
-        return await self._run(lambda: self._client.set_if_absent(key, val, write_mode, ttl_second))
+        return await self._update(lambda: self._client.set_if_absent(key, val, write_mode, ttl_second))
 
     def lock(
-        self, key: str, ttl_second: int = 30, timeout: float = 60, on_lost: Callable[[], object] | None = None
+        self, key: str, ttl_second: int = 30, timeout: float | None = 60, on_lost: Callable[[], object] | None = None
     ) -> Lock:
         """Return a lock to take with ``async with`` or ``await``. ``on_lost`` is called in the event loop."""
         return Lock(self._client._claim(key, ttl_second, timeout, on_lost), self._run)

@@ -24,7 +24,7 @@ class Lock:
         return self._claim.fence
 
     def held(self) -> bool:
-        """Return whether the lock is taken, and neither lost nor released."""
+        """Return whether the lock is taken, and neither lost nor released. After a stall, this blocks for a renewal."""
         return self._claim.held()
 
     async def release(self) -> None:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-from yr.exception import KeyLostError as KeyLostError
+from yr.exception import KeyLostError as KeyLostError, KeyNotFoundError as KeyNotFoundError
 
 _KEY_LOST_STATUS, _KEY_LOST_CODE = 2900, 422900
+_NOT_FOUND_STATUS, _NOT_FOUND_CODE = 3, 4299
 
 
 class OutcomeUnknownError(RuntimeError):
@@ -15,11 +16,11 @@ class OutcomeUnknownError(RuntimeError):
     _repeat: Callable[[], Any] | None = None
 
     def retry(self) -> Any:
-        """Repeat the increment so that it counts once in all, and return its sum. With ``AsyncKVClient``, await that.
+        """Repeat the call so that it is applied once in all, and return its result. With ``AsyncKVClient``, await that.
 
         Raises:
-            OutcomeUnknownError: the outcome is still unknown. It stays so for a conditional write, on a node
-                before 0.5, and for an error that was raised in another process.
+            OutcomeUnknownError: the outcome is still unknown. It stays so within the limits that
+                ``KVClient.increment`` lists, and for an error that was raised in another process.
         """
         if self._repeat is None:
             raise OutcomeUnknownError(f"this call cannot be repeated safely, so read its key. It failed with: {self}")
@@ -41,4 +42,6 @@ def error_of(status: Any) -> RuntimeError:
     """Return the exception for a failed ``Status``."""
     if getattr(status, "code", 0) == _KEY_LOST_STATUS:
         return KeyLostError(_KEY_LOST_CODE, message=status.to_string())
+    if getattr(status, "code", 0) == _NOT_FOUND_STATUS:
+        return KeyNotFoundError(_NOT_FOUND_CODE, message=status.to_string())
     return RuntimeError(status.to_string())

@@ -11,6 +11,7 @@ Values that are large lie in shared memory: ``mcreate`` gives it out to be fille
 from __future__ import annotations
 
 import inspect
+import math
 import time
 import warnings
 from enum import Enum
@@ -329,6 +330,8 @@ class KVClient:
     ) -> bool:
         """Write ``val`` only if the key has the value ``expected``, and return whether it had.
 
+        It is repeated like :meth:`increment` and with the same limits, once all nodes have 0.6.
+
         Args:
             key: as for :meth:`set`.
             expected: 1 to 4096 bytes, or ``None`` for a key that must not exist.
@@ -337,7 +340,7 @@ class KVClient:
             ttl_second: seconds until the new value expires; 0 is never.
 
         Raises:
-            OutcomeUnknownError: the key was changed once or not at all.
+            OutcomeUnknownError: the key was changed once or not at all. The error's ``retry()`` gives the result.
             RuntimeError: nothing was changed; the text says why.
         """
         old, new = (None if value is None else _value(value) for value in (expected, val))
@@ -349,18 +352,21 @@ class KVClient:
         return self.compare_and_set(key, None, _value(val), write_mode, ttl_second)
 
     def lock(
-        self, key: str, ttl_second: int = 30, timeout: float = 60, on_lost: Callable[[], object] | None = None
+        self, key: str, ttl_second: int = 30, timeout: float | None = 60, on_lost: Callable[[], object] | None = None
     ) -> Lock:
         """Wait for a durable lock and return it. It renews itself until it is released, and is not reentrant.
 
         The lock is renewed after each third of its time to live. It is lost when no renewal has succeeded for 90 % of
-        that time, by the holder's monotonic clock, or when a renewal finds its key deleted or overwritten. Waiters
-        try again about every 0.1 s, in no order.
+        that time, which includes a suspension of the machine, or when a renewal finds its key deleted or overwritten.
+        Waiters try again about every 0.1 s, in no order. A lock whose object is dropped stays held.
+
+        While one call keeps Python's interpreter lock, the node renews the lock, as long as the process uses any CPU
+        time. That needs a node of 0.6 on the same machine, no gVisor, and no restart of the daemon during that call.
 
         Args:
             key: as for :meth:`set`.
             ttl_second: how long the lock outlasts a holder that has died; at least 1.
-            timeout: seconds to wait for another holder. 0 tries once, and ``math.inf`` waits without a limit.
+            timeout: seconds to wait for another holder. 0 tries once, and ``None`` waits without a limit.
             on_lost: called once, on another thread, if the lock is lost before its release.
 
         Raises:
@@ -373,7 +379,8 @@ class KVClient:
         """
         return Lock(self._claim(key, ttl_second, timeout, on_lost).take(since=time.monotonic()))
 
-    def _claim(self, key: str, ttl_second: int, timeout: float, on_lost: Callable[[], object] | None) -> Any:
+    def _claim(self, key: str, ttl_second: int, timeout: float | None, on_lost: Callable[[], object] | None) -> Any:
+        timeout = math.inf if timeout is None else timeout
         Validator.check_args_types([["key", key, str]])
         _check_ttl(ttl_second)
         if not ttl_second or not timeout >= 0:
@@ -394,7 +401,8 @@ class KVClient:
 
         Raises:
             KeyLostError: one of the keys may be lost.
-            RuntimeError: none of the keys exists, or the node of any key is unreachable.
+            KeyNotFoundError: none of the keys exists.
+            RuntimeError: the node of any key is unreachable.
         """
         if type(keys) is not list or type(convert_to_str) is not bool or sub_timeout_ms != 0:
             Validator.check_args_types([["keys", keys, list], ["convert_to_str", convert_to_str, bool]])
@@ -460,7 +468,8 @@ class KVClient:
 
         Raises:
             KeyLostError: one of the keys may be lost.
-            RuntimeError: none of the keys exists, or the node of any key is unreachable.
+            KeyNotFoundError: none of the keys exists.
+            RuntimeError: the node of any key is unreachable.
         """
         Validator.check_args_types([["keys", keys, list]])
         _check_ttl(ttl_second)
@@ -472,7 +481,8 @@ class KVClient:
         """Return the seconds until a key expires, or ``None`` if it never does.
 
         Raises:
-            RuntimeError: the key does not exist, or its node is unreachable.
+            KeyNotFoundError: the key does not exist.
+            RuntimeError: its node is unreachable.
         """
         Validator.check_args_types([["key", key, str]])
         return ds.time_to_live(self._client._connection, key)

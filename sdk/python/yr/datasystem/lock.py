@@ -28,8 +28,9 @@ class Lock:
         return self._claim.fence
 
     def held(self) -> bool:
-        """Return whether the lock is neither lost nor released. This sends no request.
+        """Return whether the lock is neither lost nor released.
 
+        This returns at once, unless the process has been too busy to renew the lock. It then waits for a renewal.
         False is final until another ``with`` block takes the lock.
         """
         return self._claim.held()

@@ -180,6 +180,10 @@ class Keys:
         """Return whether the node knows the three promises, accepted losses and repeated increments."""
         return bool(self._session.welcome.get("key_promises"))
 
+    def can_repeat(self, update: dict[str, Any]) -> bool:
+        """Return whether the node knows the callers of this kind of ``KeyUpdate``."""
+        return bool(self._session.welcome.get("key_promises" if update.get("increment") else "repeats_writes"))
+
     def _check_mode(self, mode: int) -> bool:
         """Warn of a mode without effect. Return false for a promise that the node would ignore."""
         if self._session.welcome["memory_only"] and mode in _SECOND_LEVEL:
@@ -221,6 +225,18 @@ class Keys:
         if not self._check_mode(update["mode"]):
             return {"status": {"code": VERSION_MISMATCH, "message": NO_PROMISES}}
         return self.ask({"update": update}, timeout, _INTERRUPTED)
+
+    def renew_on_resume(self, renewal: dict[str, Any]) -> None:
+        """Have a resumed session send a lock's ``KeyUpdate``, so that the new daemon goes on renewing the lock."""
+        self._session.renewals[renewal["value"]] = self._unawaited({"update": renewal})
+
+    def stop_renewing(self, key: bytes, value: bytes) -> None:
+        """Have the node stop renewing a lock. This never waits: the frame leaves with the next flush."""
+        self._session.renewals.pop(value, None)
+        self._session.out.append(self._unawaited({"stop_renewing": {"key": key, "value": value}}))
+
+    def _unawaited(self, question: dict[str, Any]) -> bytes:
+        return wire.frame(wire.KEY_ASK, control.encode(control.KEY_ASK, question), self._number())
 
     def ask(self, question: dict, timeout: int, on_resume: bytes = b"") -> dict:
         """Send a ``KeyAsk`` and return the ``KeyAnswer``. A resumed session sends the body ``on_resume``, if given."""

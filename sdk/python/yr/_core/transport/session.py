@@ -82,6 +82,7 @@ class Session(Incoming):
         self.begun: dict = {}  # corr -> (id, value) of answers about keys of which a part has come
         self.coming: set[int] = set()  # corr of those whose values, the node has said, are still on their way
         self.referred: set = set()  # keys to which this session refers; a restarted daemon must be told
+        self.renewals: dict[bytes, bytes] = {}  # a lock's value -> the frame that has a restarted daemon renew it
         self.out: list = []  # frames to be written; append and slicing are atomic
         self.credit = 1
         self.on_lost: Callable[[str], None] = lambda text: None  # the session cannot be resumed

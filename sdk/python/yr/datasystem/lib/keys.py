@@ -383,4 +383,5 @@ def encoded(keys: list[str], limit: int = MAX_KEYS) -> list[bytes]:
 
 def bad_key(key: str) -> str:
     """Say what a key is made of."""
-    return f"The objectKey {key!r} is invalid: a key is made of letters, digits and .-_!@#%^*()+=:;"
+    rule = "a key is made of letters, digits and .-_!@#%^*()+=:;"
+    return f"The objectKey {key!r} is invalid: {rule} (all ASCII). Encode other text, as with text.encode().hex()"

@@ -2,6 +2,10 @@
 
 One thread of the process watches the clock for all locks. It never sends a request or calls the program, so a renewal
 that hangs cannot delay the notice of a loss.
+
+While no thread of the process can run, the node keeps the keys from expiring (``agent/data/keyrenew.go``). A claim does
+not rely on that. It is valid only for a time after its own last renewal, and after a stall it is in doubt until the
+next one. That renewal succeeds only if the key still has the claim's name, which proves that nobody else has had it.
 """
 
 from __future__ import annotations
@@ -12,7 +16,7 @@ import os
 import threading
 import time
 from collections.abc import Iterator
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple
 
 from yr._core.services.keys import DURABLE
 from yr.datasystem.errors import LockLostError, LockTimeoutError, error_of
@@ -25,10 +29,26 @@ from .status import Failed
 # Shares of the time to live, counted from before the last successful request was sent.
 RENEW_AFTER = 1 / 3
 TRUST_FOR = 0.9  # the rest is a margin for clocks that run at different rates
+LONGEST_DOUBT = 5.0  # seconds that a renewal may take after a stall
 
-_SHORTEST_SLEEP, _LONGEST_SLEEP = 0.02, 60  # of the watcher, in seconds; it looks at all locks each time
+# Seconds of the watcher, which looks at all locks each time. Its timer stops while the machine is suspended.
+_SHORTEST_SLEEP, _LONGEST_SLEEP = 0.02, 1
+_SCHEDULING_DELAY = 0.05  # a watcher that wakes later than this has been stalled
 _LATE = "it was not renewed in time (see `yr health`, or raise ttl_second)"
 _REPLACED = "its key has expired, or was deleted or overwritten"
+_CLOCK_ID = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)  # on macOS, the latter counts suspensions
+
+
+def _clock() -> float:
+    """Return the seconds on a monotonic clock that goes on while the machine is suspended."""
+    return time.clock_gettime(_CLOCK_ID)
+
+
+class _Times(NamedTuple):
+    """One moment on two clocks."""
+
+    clock: float
+    running: float  # the same without the stalls of the process
 
 
 class Claim:
@@ -46,7 +66,8 @@ class Claim:
         self._may_own = False  # the key may have this claim's name, now or later
         self._renew_at = math.inf  # infinite during a renewal
         self._valid_until = -math.inf
-        self._loss = _LATE  # the reason, once _valid_until has passed
+        self._give_up_at = -math.inf  # the same moment by the watcher's running time, which omits stalls
+        self._loss = ""  # the reason, once the lock is lost
         self._ended = False  # released or abandoned
 
     def successor(self) -> Claim:
@@ -89,20 +110,22 @@ class Claim:
         return LockTimeoutError(f"{text}; try again, or raise the timeout")
 
     def held(self) -> bool:
-        """Return whether the lock is taken, and neither lost nor released."""
-        if self._watcher is not _watcher:
-            return False
-        with self._watcher.mutex:
-            return not self._ended and time.monotonic() < self._valid_until
+        """Return whether the lock is taken, and neither lost nor released. In doubt, this waits for a renewal."""
+        return self._is_valid_at(_clock)
 
     def release(self) -> None:
         """Stop the renewals and delete the key, or raise ``LockLostError``."""
-        was_held = self.held()
+        called = _clock()
+        try:
+            was_held = self._is_valid_at(lambda: called)
+        except BaseException:
+            self.abandon()
+            raise
         if not self._end():
             return
         if not was_held:
             _spawn(self._discard)
-            raise self._lost(self._loss)
+            raise self._lost(self._loss or _LATE)
         try:
             if not self._delete():
                 raise self._lost(_REPLACED)
@@ -114,9 +137,13 @@ class Claim:
         if self._end() and self._may_own:
             _spawn(self._discard)
 
-    def tick(self, now: float) -> float:
+    def tick(self, now: float, running_time: float) -> float:
         """Start what is due, and return when to look again. The watcher calls it with its mutex held."""
-        if now >= self._valid_until:
+        if now >= self._valid_until and not self._loss:
+            self._give_up_at = min(self._give_up_at, running_time + LONGEST_DOUBT)
+            if running_time >= self._give_up_at:
+                self._lose(_LATE)
+        if self._loss:
             if self.on_lost:
                 _spawn(self.on_lost)
             self._watcher.claims.discard(self)
@@ -124,20 +151,33 @@ class Claim:
         if now >= self._renew_at:
             _spawn(self._renew)
             self._renew_at = math.inf
-        return min(self._renew_at, self._valid_until)
+        return now if self._renew_at == math.inf else self._renew_at  # only frequent looks notice every stall
+
+    def _is_valid_at(self, moment: Callable[[], float]) -> bool:
+        watcher = self._watcher
+        if watcher is not _watcher:
+            return False
+        with watcher.mutex:
+            while self._is_active() and moment() >= self._valid_until:
+                watcher.look()  # this thread may be the watcher's own, in a destructor
+                watcher.wait(_SHORTEST_SLEEP)
+            return self._is_active()
+
+    def _is_active(self) -> bool:
+        return self in self._watcher.claims and not self._loss
 
     def _take(self, expected: bytes | None) -> bool:
-        sent, may_have_owned = time.monotonic(), self._may_own
+        sent, may_have_owned = self._watcher.times(), self._may_own
         self._may_own = True  # unless a response says otherwise
         try:
-            answer = self._swap(expected, self._name)
+            answer = self._write_name(expected)
         except Failed as e:
             self._may_own = may_have_owned or isinstance(e, NoResponse)
             raise
         if not answer["applied"]:
             self._may_own = may_have_owned
             return False
-        if time.monotonic() >= sent + self._ttl * TRUST_FOR:
+        if _clock() >= sent.clock + self._ttl * TRUST_FOR:
             raise NoResponse(status.DEADLINE_EXCEEDED, f"the lock {self.key!r} came too late to use; raise ttl_second")
         with self._watcher.mutex:
             if self._ended:
@@ -148,27 +188,43 @@ class Claim:
                 self._extend(sent)
         return True
 
-    def _extend(self, sent: float) -> None:
-        self._renew_at, self._valid_until = sent + self._ttl * RENEW_AFTER, sent + self._ttl * TRUST_FOR
+    def _extend(self, sent: _Times) -> None:
+        trusted = self._ttl * TRUST_FOR
+        self._renew_at = sent.clock + self._ttl * RENEW_AFTER
+        self._valid_until, self._give_up_at = sent.clock + trusted, sent.running + trusted
+        if keys := self._connection.keys:
+            keys.renew_on_resume(self._update(self._name, self._name))
         self._watcher.wake_by(self._renew_at)
 
     def _renew(self) -> None:
-        while self.held():
-            sent = time.monotonic()
+        while self._is_active():
+            sent = self._watcher.times()
             try:
-                renewed = self._swap(self._name, self._name)["applied"]
+                renewed = self._write_name(self._name)["applied"]
             except Failed:
                 time.sleep(LONGEST_PAUSE)
                 continue
             with self._watcher.mutex:
-                if not self.held():
+                if not self._is_active():
                     return
                 if renewed:
                     self._extend(sent)
                 else:
-                    self._valid_until, self._loss = -math.inf, _REPLACED
-                    self._watcher.wake_by(0)
+                    self._lose(_REPLACED)
             return
+
+    def _write_name(self, expected: bytes | None) -> dict[str, Any]:
+        """Take or renew the lock, which also has the node renew it."""
+        try:
+            return self._swap(expected, self._name)
+        finally:
+            if self._ended or self._loss:  # this request may have followed the one that stopped the node
+                self._stop_node()
+
+    def _lose(self, reason: str) -> None:
+        self._loss = reason
+        self._stop_node()
+        self._watcher.wake_by(0)
 
     def _end(self) -> bool:
         """Stop the renewals, and return whether this call did."""
@@ -176,9 +232,15 @@ class Claim:
             return False
         with self._watcher.mutex:
             ended, self._ended = self._ended, True
-            if time.monotonic() < self._valid_until:  # otherwise on_lost may still be due
+            if not self._loss:  # otherwise on_lost may still be due
                 self._watcher.claims.discard(self)
+            if self._may_own and not ended:
+                self._stop_node()
         return not ended
+
+    def _stop_node(self) -> None:
+        if keys := self._connection.keys:  # a closed session has no renewals
+            keys.stop_renewing(self.key.encode(), self._name)
 
     def _delete(self) -> bool:
         """Delete the key. Return false if it certainly was not this claim's any more."""
@@ -187,7 +249,7 @@ class Claim:
         while True:
             try:
                 deleted: bool = self._swap(self._name, None)["applied"]
-                may_have_expired_since = time.monotonic() >= self._valid_until
+                may_have_expired_since = _clock() >= self._valid_until
                 return deleted or may_be_deleted or may_have_expired_since
             except Failed as e:
                 may_be_deleted = may_be_deleted or isinstance(e, NoResponse)
@@ -200,43 +262,67 @@ class Claim:
             self._delete()
 
     def _swap(self, expected: bytes | None, value: bytes | None) -> dict[str, Any]:
-        connection = self._connection
-        key = key_name(self.key)
-        fields = {"key": key, "mode": DURABLE, "ttl_seconds": self._ttl, "expected": expected, "value": value}
+        connection, fields = self._connection, self._update(expected, value)
         return update(connection, connection.keys or connection.ready(), fields, connection.options.request_ms)
+
+    def _update(self, expected: bytes | None, value: bytes | None) -> dict[str, Any]:
+        options = {"mode": DURABLE, "ttl_seconds": self._ttl, "node_renews": value is not None}
+        return {"key": key_name(self.key), "expected": expected, "value": value, **options}
 
     def _lost(self, reason: str) -> LockLostError:
         return LockLostError(f"the lock {self.key!r} was lost: {reason}; check the work that it protected")
 
 
 class _Watcher:
-    """The held locks of the process. Its thread ends when it wakes and finds none."""
+    """The held locks of the process. Its thread ends when it wakes and finds none.
+
+    Its methods other than ``times`` need the mutex.
+    """
 
     def __init__(self) -> None:
         self.mutex = threading.RLock()
         self.claims: set[Claim] = set()
         self._changed = threading.Condition(self.mutex)
-        self._wakes_at = math.inf  # infinite while there is no thread
+        self._has_thread = False
+        self._wakes_at = math.inf
+        self._stalled = 0.0  # seconds in all by which the looks were late
+
+    def times(self) -> _Times:
+        """Return the present moment."""
+        with self.mutex:
+            now = _clock()
+            return _Times(now, now - self._stalled - max(now - self._wakes_at - _SCHEDULING_DELAY, 0))
 
     def wake_by(self, moment: float) -> None:
-        """Have the thread look at the claims by some time. The caller holds the mutex."""
-        if self._wakes_at == math.inf:
+        """Have the thread look at the claims by some time."""
+        if not self._has_thread:
             _spawn(self._run)
+            self._has_thread = True
         if moment < self._wakes_at:
-            self._wakes_at = moment
-            self._changed.notify()
+            self._wakes_at = min(self._wakes_at, max(moment, _clock()))
+            self._changed.notify_all()
+
+    def wait(self, seconds: float) -> None:
+        """Release the mutex for up to some time."""
+        self._changed.wait(seconds)
+
+    def look(self) -> None:
+        """Let the claims do what is due."""
+        now, running_time = self.times()
+        if now < self._wakes_at:
+            return
+        self._stalled, self._wakes_at = now - running_time, now
+        due = now
+        with contextlib.suppress(RuntimeError):  # no thread can be started at the moment
+            due = min([claim.tick(now, running_time) for claim in tuple(self.claims)], default=math.inf)
+        self._wakes_at = max(due, now + _SHORTEST_SLEEP)
 
     def _run(self) -> None:
         with self.mutex:
             while self._wakes_at != math.inf:
-                now = time.monotonic()
-                if now < self._wakes_at:
-                    self._changed.wait(min(self._wakes_at - now, _LONGEST_SLEEP))
-                    continue
-                due = now
-                with contextlib.suppress(RuntimeError):  # no thread can be started at the moment
-                    due = min([claim.tick(now) for claim in tuple(self.claims)], default=math.inf)
-                self._wakes_at = max(due, now + _SHORTEST_SLEEP)
+                self.wait(min(self._wakes_at - _clock(), _LONGEST_SLEEP))
+                self.look()
+            self._has_thread = False
 
 
 def _spawn(work: Callable[[], object]) -> None:

@@ -1,4 +1,4 @@
-"""The requests behind conditional writes, times to live and listings, and what counters and locks share."""
+"""The requests behind times to live and listings, and what updates and locks share."""
 
 from __future__ import annotations
 
@@ -10,14 +10,13 @@ from typing import Any
 
 from yr._core.services.keys import COMMUNICATION, MAX_KEY, NO_PROMISES, TIMEOUT, Keys
 from yr._core.transport.session import SessionLost
-from yr.datasystem.errors import OutcomeUnknownError, error_of
+from yr.datasystem.errors import error_of
 
 from . import status
 from .connection import Connection
-from .keys import NO_VALUE, encoded
-from .status import Failed, Status, of_code
+from .keys import encoded
+from .status import Failed, of_code
 
-MAX_VALUE = 4096  # bytes that a conditional write compares or stores
 FIRST_PAUSE, LONGEST_PAUSE = 0.002, 0.1  # seconds
 
 _jitter = random.SystemRandom().uniform  # the program's seeded generator is left alone
@@ -52,20 +51,6 @@ def pauses(deadline: float) -> Iterator[float]:
     while (left := deadline - time.monotonic()) > 0:
         yield min(_jitter(longest / 2, longest), left)
         longest = min(2 * longest, LONGEST_PAUSE)
-
-
-def compare_and_set(
-    connection: Connection, key: str, expected: bytes | None, value: bytes | None, options: dict[str, Any]
-) -> bool:
-    """Send a conditional write at most once, and return whether it was applied."""
-    with _public_errors(connection):
-        fields = {"key": key_name(key), "expected": expected, "value": value, **options}
-        _check_value(expected)
-        _check_value(value)
-        try:
-            return bool(update(connection, connection.ready(), fields, connection.options.request_ms)["applied"])
-        except NoResponse as e:
-            raise unknown_outcome(key, e.status) from None
 
 
 def accept_loss(connection: Connection) -> None:
@@ -116,11 +101,6 @@ def _public_errors(connection: Connection) -> Iterator[None]:
         raise error_of(connection.status_of(e)) from None
 
 
-def unknown_outcome(key: str, cause: Status) -> OutcomeUnknownError:
-    """Return the error for an update that cannot be repeated safely."""
-    return OutcomeUnknownError(f"{cause}; the outcome is unknown, so read {key!r} before you repeat the call")
-
-
 def _checked(answer: dict[str, Any]) -> dict[str, Any]:
     result = answer["status"]
     if result and result["code"]:
@@ -137,13 +117,3 @@ def _short(name: bytes) -> bytes:
     if len(name) > MAX_KEY:
         raise Failed(status.INVALID, f"a key has at most {MAX_KEY} bytes, not {len(name)}")
     return name
-
-
-def _check_value(value: bytes | None) -> None:
-    if value is None:
-        return
-    if not value:
-        raise Failed(status.INVALID, NO_VALUE)
-    if len(value) > MAX_VALUE:
-        remedy = "store it under another key, and use that key's name as the value"
-        raise Failed(status.INVALID, f"a value of {len(value)} bytes is over the limit of {MAX_VALUE}; {remedy}")
