@@ -23,7 +23,7 @@ _MODULES: dict[str, tuple[str, ...]] = {
     ),
     "keys": ("KVClient", "ReadParam", "SetParam"),
     "state": ("accept_loss", "list_keys", "time_to_live"),
-    "updates": ("compare_and_set", "increment"),
+    "counters": ("compare_and_set", "increment"),
     "locks": ("Claim",),
     "buffers": ("Buffer", "ReadOnlyBuffer", "StateValueBuffer"),
     "objects": ("ObjectClient",),
