@@ -79,6 +79,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	if err := r.jobs.ResolveHello(h); err != nil && !resumed {
 		return nil, err
 	}
+	inherited := r.inherit(p, h)
 	prefix := r.opt.Tag.NewPrefix()
 	if h.GetPrefix() != "" {
 		if prefix, err = yr.ParsePrefix(h.GetPrefix()); err != nil {
@@ -133,7 +134,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	if p.Remember != nil {
 		p.Remember(id)
 	}
-	s.welcome(p, resumed)
+	s.welcome(p, resumed, inherited)
 	if s.worker != nil {
 		client.HoldArguments(h.GetWorker().GetRunning())
 		s.worker.Connect(client, page)
@@ -178,7 +179,7 @@ func (s *Session) joinWorker(id yr.ID, h *wirepb.Hello) (err error) {
 }
 
 // welcome queues the WELCOME frame.
-func (s *Session) welcome(p Peer, resumed bool) {
+func (s *Session) welcome(p Peer, resumed bool, inherited *wirepb.Hello) {
 	r := s.r
 	m := &wirepb.Welcome{
 		Version: uint32(p.Version), Job: string(s.caller.Job.ID), Node: string(r.opt.Node), NodeIp: r.opt.NodeIP,
@@ -188,7 +189,7 @@ func (s *Session) welcome(p Peer, resumed bool) {
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
 		KeyPromises: true, ActorCalls: s.actorCalls != nil,
 		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
-		Edition: s.edition.String(), Tenant: string(s.tenant),
+		Edition: s.edition.String(), Tenant: string(s.tenant), Inherited: inherited,
 	}
 	if s.worker != nil {
 		m.Credit = calls.WorkerCredit

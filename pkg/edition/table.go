@@ -51,6 +51,7 @@ const (
 	GroupThreads            Rule = "group-threads"
 	JavaLockReuse           Rule = "java-lock-reuse"
 	GoFields                Rule = "go-fields"
+	ChildTenant             Rule = "child-tenant"
 	ActorThreads            Rule = "actor-threads"
 	ThreadCircles           Rule = "thread-circles"
 )
@@ -252,9 +253,14 @@ var table = []Change{
 		New: "Go refuses a value that its type cannot hold",
 	},
 	{
+		Rule: ChildTenant, Scope: Program, Since: "0.6", Option: "`tenant_id`",
+		Old: "a forked or spawned child of a Python program ignores the tenant in its parent's `Config`",
+		New: "a child has the tenant that its parent has named",
+	},
+	{
 		Rule: ActorThreads, Scope: Program, Since: "0.6", Option: "",
-		Old: "a thread of an actor's worker that belongs to no running method can call actors and tasks",
-		New: "the call of a thread that belongs to no running method fails",
+		Old: "a thread or child process of an actor's worker that belongs to no running method can call actors and tasks",
+		New: "the call of a thread or process that belongs to no running method fails",
 	},
 	{
 		Rule: ThreadCircles, Scope: Program, Since: "0.6", Option: "",

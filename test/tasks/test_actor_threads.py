@@ -235,13 +235,12 @@ class Clerk(actors.Actor):
             Path(marker).touch()
             raise ConnectionError
 
-    def add_in_a_process(self, ledger, marker):
-        """The first attempt fails after its child process has called the ledger."""
-        call = f"import yr; yr.init(); from {__name__} import Ledger; Ledger.named({ledger!r}).add('child')"
-        subprocess.run([sys.executable, "-c", call], check=True, cwd=Path(__file__).parent)
-        if not Path(marker).exists():
-            Path(marker).touch()
-            raise ConnectionError
+    def add_in_a_process(self, ledger):
+        """Return the error output of a child process that calls the ledger."""
+        call = f"""import sys, yr; yr.init()
+try: yr.actors.ref("Ledger", {ledger!r}).add("child")
+except yr.actors.ActorError as error: sys.exit(f"code {{int(error.code)}}")"""
+        return subprocess.run([sys.executable, "-c", call], capture_output=True, text=True).stderr
 
     def outcomes(self):
         outcomes = shared("outcomes", queue.Queue)
@@ -323,13 +322,15 @@ def test_equal_calls_of_threads_keep_their_results_in_a_retry(tmp_path):
         assert Ledger.named("a").read() == {"numbers": 2, "a1": 1, "b2": 1}
 
 
-@pytest.mark.known_fault("actor-child-process", raises=pytest.fail.Exception)
-def test_a_call_of_a_child_process_happens_once_in_a_retry(name, tmp_path):
-    add = Clerk.named(name).add_in_a_process.options(key="k")
-    assert "ConnectionError" in outcome_of(lambda: add(name, str(tmp_path / "tried")))
-    add(name, str(tmp_path / "tried"))
-    if (count := Ledger.named(name).read()["child"]) != 1:
-        pytest.fail(f"the call has run {count} times")
+def test_a_child_process_of_a_method_is_refused(name):
+    assert "4008" in Clerk.named(name).add_in_a_process(name)
+    assert Ledger.named(name).read() == {}
+
+
+@pytest.mark.edition("0.5")
+def test_in_edition_0_5_a_child_process_of_a_method_is_reported(name):
+    assert "rule actor-threads" in Clerk.named(name).add_in_a_process(name)
+    assert Ledger.named(name).read() == {"child": 1}
 
 
 def check_circles(name, ways):

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 from node import Node, until
-from test_applications import ORDERS, PYPROJECT, SECRET, Shop, shop, write  # noqa: F401
+from test_applications import ORDERS, PYPROJECT, SECRET, Shop, publish, shop, write  # noqa: F401
 
 # ruff: noqa: F811
 pytestmark = pytest.mark.long
@@ -102,18 +102,26 @@ def test_a_one_off_command_has_the_release_its_input_and_its_status(shop):
         until(lambda pid=pid: has_ended(pid))
 
 
-@pytest.mark.known_fault("one-off-instance-lacks-variables", raises=pytest.fail.Exception)
-def test_an_instance_of_a_one_off_command_has_the_variables_of_the_release(shop):
+def test_the_workers_of_a_one_off_command_have_the_release_also_on_another_node(shop, tmp_path_factory):
     program = """import os, yr
-@yr.instance
+from shop.orders import seen
+@yr.instance(custom_resources={"far": 1})
 class Worker:
-    def mode(self):
-        return os.environ.get("MODE")
+    def look(self):
+        import ledger
+        return [*seen(), ledger.VERSION]
 yr.init()
-print(yr.get(Worker.invoke().mode.invoke()))"""
-    shop.yr("deploy", ".")
-    if (mode := shop.yr("apps", "run", "python", "-c", program)) != "live\n":
-        pytest.fail(f"the instance has MODE={mode}")
+print(yr.get(Worker.invoke().look.invoke()))"""
+    publish(shop.folder.parent / "wheels", "ledger", "1.0")
+    requirements = f"--no-index\n--find-links {shop.folder.parent}/wheels\nledger\n"
+    write(
+        shop.folder, {"pyproject.toml": PYPROJECT.replace("dependencies = []\n", ""), "requirements.txt": requirements}
+    )
+    with Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable).start("--resource", "far=9", join=shop.node):
+        shop.yr("deploy", ".")
+        assert shop.yr("apps", "run", "python", "-c", program).endswith(f"{[1, 'live', SECRET[::-1], '$1', '1.0']}\n")
+    (shop.folder / "requirements.txt").unlink()
+    declare(shop)
 
 
 def test_a_terminal_has_its_size_hides_passwords_and_passes_ctrl_c(shop):

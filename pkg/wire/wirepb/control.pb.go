@@ -113,6 +113,7 @@ type Hello struct {
 	Edition         string                 `protobuf:"bytes,29,opt,name=edition,proto3" json:"edition,omitempty"`                               // of the program; the workers of its job get it in YR_EDITION
 	AmbientToken    string                 `protobuf:"bytes,30,opt,name=ambient_token,json=ambientToken,proto3" json:"ambient_token,omitempty"` // a tenant's token from the environment; it counts as `token` under the rule tenant-identity
 	RunsIn          string                 `protobuf:"bytes,31,opt,name=runs_in,json=runsIn,proto3" json:"runs_in,omitempty"`                   // of a submitted job's program: the ID of the job's worker. Such a driver sends BLOCKED and UNBLOCKED
+	StartedBy       string                 `protobuf:"bytes,32,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`          // the ID of the release's worker that has started this driver; see Welcome.inherited
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -371,6 +372,13 @@ func (x *Hello) GetRunsIn() string {
 	return ""
 }
 
+func (x *Hello) GetStartedBy() string {
+	if x != nil {
+		return x.StartedBy
+	}
+	return ""
+}
+
 type WorkerState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Assignment    []byte                 `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"` // WorkerAssignment as it was received in Welcome, unchanged
@@ -473,6 +481,7 @@ type Welcome struct {
 	KeyPromises     bool                   `protobuf:"varint,22,opt,name=key_promises,json=keyPromises,proto3" json:"key_promises,omitempty"`        // it knows the write modes 5 to 7, accept_loss, KeyUpdate.caller and KeyAnswer.version
 	Tenant          string                 `protobuf:"bytes,23,opt,name=tenant,proto3" json:"tenant,omitempty"`                                      // to which the session is bound; its HTTP requests then carry its token. Empty: to none
 	ActorCalls      bool                   `protobuf:"varint,24,opt,name=actor_calls,json=actorCalls,proto3" json:"actor_calls,omitempty"`           // this session may send ACTOR_CALL
+	Inherited       *Hello                 `protobuf:"bytes,25,opt,name=inherited,proto3" json:"inherited,omitempty"`                                // env_vars, runtime_env and interpreter with those of Hello.started_by; a resuming HELLO has them
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -679,6 +688,13 @@ func (x *Welcome) GetActorCalls() bool {
 		return x.ActorCalls
 	}
 	return false
+}
+
+func (x *Welcome) GetInherited() *Hello {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
 }
 
 func (x *Welcome) GetLimits() bool {
@@ -6615,7 +6631,7 @@ var File_pkg_wire_control_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/control.proto\x12\ayr.wire\"\x9a\b\n" +
+	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xb9\b\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\rR\x04role\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1a\n" +
@@ -6657,7 +6673,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"secret_key\x18\x1c \x01(\fR\tsecretKey\x12\x18\n" +
 	"\aedition\x18\x1d \x01(\tR\aedition\x12#\n" +
 	"\rambient_token\x18\x1e \x01(\tR\fambientToken\x12\x17\n" +
-	"\aruns_in\x18\x1f \x01(\tR\x06runsIn\x1a:\n" +
+	"\aruns_in\x18\x1f \x01(\tR\x06runsIn\x12\x1d\n" +
+	"\n" +
+	"started_by\x18  \x01(\tR\tstartedBy\x1a:\n" +
 	"\fEnvVarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x01\n" +
@@ -6668,7 +6686,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xb0\a\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xde\a\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6699,7 +6717,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\fkey_promises\x18\x16 \x01(\bR\vkeyPromises\x12\x16\n" +
 	"\x06tenant\x18\x17 \x01(\tR\x06tenant\x12\x1f\n" +
 	"\vactor_calls\x18\x18 \x01(\bR\n" +
-	"actorCalls\x12\x16\n" +
+	"actorCalls\x12,\n" +
+	"\tinherited\x18\x19 \x01(\v2\x0e.yr.wire.HelloR\tinherited\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
@@ -7417,77 +7436,78 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
 	70, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
 	31, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
-	5,  // 3: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
-	49, // 4: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
-	49, // 5: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
-	71, // 6: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
-	72, // 7: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
-	73, // 8: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
-	74, // 9: yr.wire.Options.concurrency_groups:type_name -> yr.wire.Options.ConcurrencyGroupsEntry
-	75, // 10: yr.wire.Options.method_groups:type_name -> yr.wire.Options.MethodGroupsEntry
-	6,  // 11: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
-	8,  // 12: yr.wire.Options.ports:type_name -> yr.wire.Port
-	7,  // 13: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
-	11, // 14: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
-	27, // 15: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
-	11, // 16: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
-	12, // 17: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
-	27, // 18: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	76, // 19: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
-	14, // 20: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	77, // 21: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
-	15, // 22: yr.wire.Function.code_value:type_name -> yr.wire.Value
-	5,  // 23: yr.wire.Function.options:type_name -> yr.wire.Options
-	16, // 24: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
-	5,  // 25: yr.wire.Create.options:type_name -> yr.wire.Options
-	16, // 26: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
-	22, // 27: yr.wire.Located.objects:type_name -> yr.wire.Location
-	27, // 28: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
-	27, // 29: yr.wire.Lease.status:type_name -> yr.wire.Status
-	34, // 30: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
-	35, // 31: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
-	38, // 32: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
-	36, // 33: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
-	37, // 34: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
-	27, // 35: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
-	40, // 36: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
-	43, // 37: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
-	44, // 38: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
-	45, // 39: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
-	42, // 40: yr.wire.KeyAsk.update:type_name -> yr.wire.KeyUpdate
-	27, // 41: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	47, // 42: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	5,  // 43: yr.wire.Demand.options:type_name -> yr.wire.Options
-	51, // 44: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
-	78, // 45: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
-	52, // 46: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
-	52, // 47: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
-	79, // 48: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
-	49, // 49: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
-	69, // 50: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	80, // 51: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 52: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	81, // 53: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	57, // 54: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 55: yr.wire.Hire.options:type_name -> yr.wire.Options
-	82, // 56: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	27, // 57: yr.wire.Hired.status:type_name -> yr.wire.Status
-	83, // 58: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	84, // 59: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	57, // 60: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	27, // 61: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	58, // 62: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 63: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	57, // 64: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	85, // 65: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	86, // 66: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
-	11, // 67: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
-	52, // 68: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	1,  // 3: yr.wire.Welcome.inherited:type_name -> yr.wire.Hello
+	5,  // 4: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
+	49, // 5: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
+	49, // 6: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
+	71, // 7: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
+	72, // 8: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
+	73, // 9: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
+	74, // 10: yr.wire.Options.concurrency_groups:type_name -> yr.wire.Options.ConcurrencyGroupsEntry
+	75, // 11: yr.wire.Options.method_groups:type_name -> yr.wire.Options.MethodGroupsEntry
+	6,  // 12: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
+	8,  // 13: yr.wire.Options.ports:type_name -> yr.wire.Port
+	7,  // 14: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
+	11, // 15: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
+	27, // 16: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
+	11, // 17: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
+	12, // 18: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
+	27, // 19: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
+	76, // 20: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	14, // 21: yr.wire.Measures.measures:type_name -> yr.wire.Measure
+	77, // 22: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	15, // 23: yr.wire.Function.code_value:type_name -> yr.wire.Value
+	5,  // 24: yr.wire.Function.options:type_name -> yr.wire.Options
+	16, // 25: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
+	5,  // 26: yr.wire.Create.options:type_name -> yr.wire.Options
+	16, // 27: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
+	22, // 28: yr.wire.Located.objects:type_name -> yr.wire.Location
+	27, // 29: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
+	27, // 30: yr.wire.Lease.status:type_name -> yr.wire.Status
+	34, // 31: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
+	35, // 32: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
+	38, // 33: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
+	36, // 34: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
+	37, // 35: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
+	27, // 36: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
+	40, // 37: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
+	43, // 38: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
+	44, // 39: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
+	45, // 40: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
+	42, // 41: yr.wire.KeyAsk.update:type_name -> yr.wire.KeyUpdate
+	27, // 42: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	47, // 43: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	5,  // 44: yr.wire.Demand.options:type_name -> yr.wire.Options
+	51, // 45: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
+	78, // 46: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
+	52, // 47: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
+	52, // 48: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
+	79, // 49: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
+	49, // 50: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
+	69, // 51: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	80, // 52: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 53: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	81, // 54: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	57, // 55: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 56: yr.wire.Hire.options:type_name -> yr.wire.Options
+	82, // 57: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	27, // 58: yr.wire.Hired.status:type_name -> yr.wire.Status
+	83, // 59: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	84, // 60: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	57, // 61: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	27, // 62: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	58, // 63: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 64: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	57, // 65: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	85, // 66: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	86, // 67: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
+	11, // 68: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
+	52, // 69: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }

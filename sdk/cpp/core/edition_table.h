@@ -100,9 +100,12 @@ constexpr Rule kJavaLockReuse{"java-lock-reuse", "0.6",
 constexpr Rule kGoFields{"go-fields", "0.6",
     "Go drops a field that its struct lacks, and reads `None` as a zero value",
     "Go refuses a value that its type cannot hold"};
+constexpr Rule kChildTenant{"child-tenant", "0.6",
+    "a forked or spawned child of a Python program ignores the tenant in its parent's `Config`",
+    "a child has the tenant that its parent has named"};
 constexpr Rule kActorThreads{"actor-threads", "0.6",
-    "a thread of an actor's worker that belongs to no running method can call actors and tasks",
-    "the call of a thread that belongs to no running method fails"};
+    "a thread or child process of an actor's worker that belongs to no running method can call actors and tasks",
+    "the call of a thread or process that belongs to no running method fails"};
 constexpr Rule kThreadCircles{"thread-circles", "0.6",
     "a circle of calls through a thread of an actor's method can wait until the method ends",
     "a circle of calls through any thread of a method fails at once"};
@@ -137,6 +140,7 @@ constexpr Rule kRules[] = {
     kGroupThreads,
     kJavaLockReuse,
     kGoFields,
+    kChildTenant,
     kActorThreads,
     kThreadCircles,
 };

@@ -12,13 +12,14 @@ namespace Hello { enum { kRole = 1, kPrefix = 2, kLanguage = 3, kLanguageVersion
     kTenant = 7, kJob = 8, kToken = 9, kResumeToken = 10, kWorkerId = 11, kInterpreter = 12, kCodePaths = 13,
     kWorkingDir = 14, kNamespace = 15, kRecycleMs = 16, kMaxWorkers = 17, kCommand = 18, kHasProgressPage = 19,
     kWorker = 20, kEnvVars = 21, kLeases = 22, kEvicts = 23, kFunction = 24, kRuntimeEnv = 25, kApart = 26,
-    kAccessKey = 27, kSecretKey = 28, kEdition = 29, kAmbientToken = 30, kRunsIn = 31, kPriority = 110 }; }
+    kAccessKey = 27, kSecretKey = 28, kEdition = 29, kAmbientToken = 30, kRunsIn = 31, kStartedBy = 32,
+    kPriority = 110 }; }
 namespace Welcome { enum { kVersion = 1, kJob = 2, kNode = 3, kNodeIp = 4, kResumeToken = 5, kCredit = 6,
     kInlinePutBudget = 7, kInlinePutMax = 8, kInlineResultMax = 9, kServerVersion = 10, kResumed = 11, kLogDir = 12,
     kAssignment = 13, kStoreCapacity = 14, kPrefix = 15, kChecksKeys = 16, kTls = 17, kMemoryOnly = 18,
     kTraces = 19, kSampleRatio = 20, kEdition = 21, kKeyPromises = 22, kTenant = 23, kActorCalls = 24,
-    kLimits = 120, kKnowsImages = 121, kSecondHolders = 155, kExtendedCalls = 160, kCallControl = 170,
-    kCountsHandles = 190 }; }
+    kInherited = 25, kLimits = 120, kKnowsImages = 121, kSecondHolders = 155, kExtendedCalls = 160,
+    kCallControl = 170, kCountsHandles = 190 }; }
 namespace LabelTest { enum { kOp = 1, kKey = 2, kValues = 3 }; }
 namespace Affinity { enum { kKind = 1, kType = 2, kScope = 3, kTests = 4 }; }
 namespace Port { enum { kNumber = 1, kProtocol = 2 }; }

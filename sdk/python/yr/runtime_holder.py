@@ -7,7 +7,7 @@ import os
 from typing import TYPE_CHECKING, Any, Callable
 
 from yr import log
-from yr._base import edition as _edition
+from yr._base import context as _context, edition as _edition
 from yr._base.switching import RLock
 from yr._core.services import runtime as core
 from yr._programs import code as _code, options as _options
@@ -72,11 +72,14 @@ class RuntimeHolder:
             YRValueError: (4002) there is no connection; the text says why and what to do.
         """
         _edition.choose(edition or conf.edition or _edition.current())
+        names_tenant = conf.tenant_id or conf.auth_token  # _open fills the rest from the environment
         try:
-            return self._open(conf)
+            runtime = self._open(conf)
         except BaseException:
             _edition.choose("")
             raise
+        _context.name_for_children(edition or conf.edition, conf.tenant_id if names_tenant else "")
+        return runtime
 
     def _open(self, conf: Config) -> Runtime:
         if conf.local_mode:
@@ -121,6 +124,7 @@ class RuntimeHolder:
         finally:
             core.set_current(None)
             _edition.choose("")
+            _context.name_for_children("", "")
             if self._log_file is not None:
                 log.close_file(self._log_file)
                 self._log_file = None

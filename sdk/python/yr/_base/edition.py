@@ -8,6 +8,7 @@ import os
 import sys
 from typing import Callable
 
+from yr._base import context
 from yr._base.edition_table import CHANGES, EDITIONS, Rule as Rule
 
 VARIABLE = "YR_EDITION"
@@ -17,10 +18,23 @@ _RULES = {
     name: frozenset(rule for rule, (since, _, _) in CHANGES.items() if EDITIONS.index(since) <= position)
     for position, name in enumerate(EDITIONS)
 }
-_chosen = ""  # from yr.init to yr.finalize, and in a worker
 _folder = ""  # see use_project_of
 met: set[str] = set()  # the rules whose old default this process has met
 on_met: Callable[[str], None] | None = None  # reports such a rule to the node
+
+
+class Kept:
+    """The edition of a client, which outlasts ``yr.finalize`` and a later ``yr.init``."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def has(self, rule: str) -> bool:
+        """hot: return whether the edition has a rule's new default."""
+        return rule in _RULES[self.name or current()]
+
+
+_undecided = Kept("")  # shared by the clients that wait for yr.init to name an edition
 
 
 def check(name: object, source: str = "") -> str:
@@ -35,19 +49,31 @@ def check(name: object, source: str = "") -> str:
 
 def choose(name: str) -> None:
     """Fix the edition of this process. With "", it follows the variable and the project again."""
-    global _chosen
-    _chosen = "" if name == "" else check(name)
+    global _undecided
+    context.edition = "" if name == "" else check(name)
+    if name:
+        _undecided.name, _undecided = name, Kept("")
+
+
+def keep() -> Kept:
+    """Return the edition for a new client. If nothing names one yet, the client gets that of the next ``yr.init``."""
+    name = _named()
+    return Kept(name) if name else _undecided
 
 
 def current() -> str:
-    """Return the edition that applies: that of ``yr.init``, of the variable, of the project, or the oldest."""
-    return _chosen or of_variable() or _of_program() or OLDEST
+    """Return the edition that applies: of ``yr.init`` here or in a parent, the variable, the project, or the oldest."""
+    return context.edition or _named() or OLDEST
+
+
+def _named() -> str:
+    return context.edition or context.of_parent()[0] or of_variable() or _of_program()
 
 
 def has(rule: str, edition: str | None = None) -> bool:
     """Return whether an edition, by default this process's, has a rule's new default. "" is the oldest."""
     if edition is None:
-        return rule in _RULES[_chosen or current()]
+        return rule in _RULES[context.edition or current()]
     return rule in _RULES[check(edition or OLDEST)]
 
 

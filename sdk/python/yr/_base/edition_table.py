@@ -38,6 +38,7 @@ class Rule:
     GROUP_THREADS = "group-threads"
     JAVA_LOCK_REUSE = "java-lock-reuse"
     GO_FIELDS = "go-fields"
+    CHILD_TENANT = "child-tenant"
     ACTOR_THREADS = "actor-threads"
     THREAD_CIRCLES = "thread-circles"
 
@@ -189,10 +190,15 @@ CHANGES = {
         "Go drops a field that its struct lacks, and reads `None` as a zero value",
         "Go refuses a value that its type cannot hold",
     ),
+    Rule.CHILD_TENANT: (
+        "0.6",
+        "a forked or spawned child of a Python program ignores the tenant in its parent's `Config`",
+        "a child has the tenant that its parent has named",
+    ),
     Rule.ACTOR_THREADS: (
         "0.6",
-        "a thread of an actor's worker that belongs to no running method can call actors and tasks",
-        "the call of a thread that belongs to no running method fails",
+        "a thread or child process of an actor's worker that belongs to no running method can call actors and tasks",
+        "the call of a thread or process that belongs to no running method fails",
     ),
     Rule.THREAD_CIRCLES: (
         "0.6",

@@ -5,11 +5,12 @@ from __future__ import annotations
 import hashlib
 import threading
 import time
-from contextvars import ContextVar
 from typing import Any, Callable
 
-entered: ContextVar[Scope | None] = ContextVar("yr_message")
-in_thread: ContextVar[bool] = ContextVar("yr_in_thread", default=False)  # one that an actor's method uses
+from yr._base import context, edition
+from yr._base.context import in_thread, message as entered
+
+_USAGE = 4008
 step_scope: Callable[[], Scope | None] | None = None  # set in a process that runs tasks
 thread_check: Callable[[], object] | None = None  # set in a process that runs actors
 
@@ -35,14 +36,27 @@ class Scope:
 
 
 def _current() -> Scope | None:
-    scope = entered.get(step_scope() if step_scope else None)
+    scope: Scope | None = entered.get(step_scope() if step_scope else None)
     return None if scope and scope.has_ended and in_thread.get() else scope  # the thread may serve other messages now
 
 
-def check_thread() -> None:
-    """Before a request: raise if the calling thread of an actor's worker may not send one."""
+def check_caller(error: Callable[..., Exception]) -> None:
+    """Before a request: raise if the calling thread or process of an actor's worker may not send one."""
     if thread_check:
         thread_check()
+    elif context.is_below_actors:
+        refuse_process(error)
+
+
+def refuse_process(error: Callable[..., Exception]) -> None:
+    """Raise or report that a descendant of an actor's worker sends a request."""
+    text = (
+        "this child process of an actor calls an actor or a task, but belongs to no running method, so a retry could"
+        " repeat its effect. Return the result to the method and make the call there, or start the process in a task"
+    )
+    if edition.has(edition.Rule.ACTOR_THREADS):
+        raise error(_USAGE, message=text)
+    edition.notice(edition.Rule.ACTOR_THREADS, text)
 
 
 def is_active() -> bool:

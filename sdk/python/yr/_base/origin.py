@@ -6,14 +6,14 @@ from typing import Any
 
 _EXPIRED = ("timed out",)
 _CORE = ("yr._core", "yr._base")
-_SYSTEM = ("socket", "ssl")
+_SYSTEM = ("socket", "ssl", "gevent")  # gevent replaces sockets and locks by Python code
 
 
 def ours(e: BaseException) -> bool:
     """Return whether ``e``, just caught, comes from an operation of the SDK itself.
 
-    Its innermost frame must be in the SDK, ``socket`` or ``ssl``. An ``OSError`` must also have an errno or be a
-    timeout, unlike an exception that another thread has injected.
+    Its innermost frame must be in the SDK, ``socket``, ``ssl`` or gevent. An ``OSError`` must also have an errno or be
+    a timeout, unlike an exception that another thread has injected.
     """
     at: Any = e.__traceback__
     while at.tb_next is not None:
@@ -21,4 +21,4 @@ def ours(e: BaseException) -> bool:
     if isinstance(e, OSError) and e.errno is None and e.args != _EXPIRED:
         return False
     where = at.tb_frame.f_globals
-    return str(where.get("__package__")).startswith(_CORE) or where.get("__name__") in _SYSTEM
+    return str(where.get("__package__")).startswith(_CORE) or str(where.get("__name__")).partition(".")[0] in _SYSTEM

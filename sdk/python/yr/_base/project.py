@@ -16,6 +16,7 @@ _STRING_OR_COMMENT = r'''(?s)"""(?:\\.|[^\\])*?"{3,5}|\'\'\'.*?'{3,5}|"(?:\\.|[^
 def program_folder() -> str:
     """Return the folder of the main script, or the working directory for a notebook or an installed command."""
     script = getattr(sys.modules.get("__main__"), "__file__", None)
+    script = script or getattr(sys.modules.get("__mp_main__"), "__file__", None)  # while a spawned child imports it
     if not script:
         return os.getcwd()
     folder = os.path.dirname(os.path.realpath(script))

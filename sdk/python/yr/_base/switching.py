@@ -1,7 +1,7 @@
 """Where the interpreter switches threads and runs signal handlers.
 
 Python 3.9 does so between any two instructions, also inside a step that is marked "At once". Most steps run under a
-lock or a turn anyway; the few that do not take a slower way there.
+lock or a turn anyway; the few that do not take a slower way there, and in a free-threaded Python.
 
 Python 3.14 runs signal handlers between an ``__enter__`` that is written in C and the block that it guards. What one
 raises there would leave a lock held for ever.
@@ -12,8 +12,8 @@ from __future__ import annotations
 import sys
 import threading
 
-SWITCHES_ANYWHERE = sys.version_info < (3, 10)
-STEPS_NEED_NO_LOCK = sys.version_info >= (3, 11)  # 3.10 also switches at a branch that is taken
+SWITCHES_ANYWHERE = sys.version_info < (3, 10) or "t" in getattr(sys, "abiflags", "")
+STEPS_NEED_NO_LOCK = sys.version_info >= (3, 11) and not SWITCHES_ANYWHERE  # 3.10 also switches at a taken branch
 
 if sys.version_info >= (3, 14):
     import _thread

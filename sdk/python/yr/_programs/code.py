@@ -18,6 +18,7 @@ import sys
 import types
 from typing import Any
 
+from yr._base import context as _context
 from yr._base.pickling.definitions import OF_A_PROCESS, TABLE
 from yr._base.pickling.unpicklable import add_location
 from yr._core.encoding.code import Code
@@ -176,7 +177,7 @@ def find(module: str, qualname: str) -> Any:
 
 
 def _import(module: str, qualname: str) -> Any:
-    if in_release():
+    if _context.in_release():
         from yr._programs import release as _release
 
         _release.load(module)  # sets Django up first
@@ -188,15 +189,10 @@ def _import(module: str, qualname: str) -> Any:
     return found
 
 
-def in_release() -> bool:
-    """Return whether this process is a worker of an application's release."""
-    return "YR_RELEASE_SEQUENCE" in os.environ
-
-
 def _is_importable(target: Any) -> bool:
     """Return whether the other workers of this release find a function or class under its name."""
     module = getattr(target, "__module__", "__main__")
-    if not in_release() or module == "__main__":
+    if not _context.in_release() or module == "__main__":
         return False
     found: Any = sys.modules.get(module)
     for part in getattr(target, "__qualname__", "").split("."):

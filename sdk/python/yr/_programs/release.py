@@ -1,7 +1,4 @@
-"""The application that this process belongs to. workloads/parts sets the variables that describe it.
-
-A worker of a release has all of them. A script may set ``YR_APPLICATION`` to use the deployed tasks and actors.
-"""
+"""The names and the code of the application that this process belongs to. workloads/parts sets the variables."""
 
 from __future__ import annotations
 
@@ -12,22 +9,12 @@ import os
 import sys
 from typing import Any
 
-from yr._base import django as _django
-
-
-def application() -> str:
-    """Return the application's name, or ``""``."""
-    return os.environ.get("YR_APPLICATION", "")
-
-
-def sequence() -> int:
-    """Return the number by which a worker finds the tasks of its own release; 0 means the current release."""
-    return int(os.environ.get("YR_RELEASE_SEQUENCE") or 0)
+from yr._base import context as _context, django as _django
 
 
 def qualified(name: str) -> str:
     """Return the cluster's name for an actor class or a topic of the application."""
-    return f"{own}.{name}" if (own := application()) else name
+    return f"{own}.{name}" if (own := _context.application()) else name
 
 
 def system(name: str) -> str:
@@ -39,6 +26,7 @@ def prepare_worker(options: dict[str, Any]) -> None:
     """Pass the release's code and packages on to the functions and the child processes that a worker starts."""
     from yr._programs import options as _options
 
+    _context.pass_release_on()
     own = json.loads(options.get("runtime_env") or "{}")
     shared = {key: own[key] for key in ("working_dir", "pip", "image") if key in own}
     _options.inherited.update(runtime=options.get("runtime", ""), runtime_env=shared)

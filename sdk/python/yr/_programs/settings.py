@@ -16,7 +16,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any
 
-from yr._base import env_file as _env_file, login as _login
+from yr._base import context as _context, edition as _edition, env_file as _env_file, login as _login
 from yr._base.booleans import variable_is_on
 from yr._base.warn import USE_TLS, no_effect
 from yr._programs.runtime_env import is_package
@@ -80,6 +80,8 @@ def fill(conf: Config) -> None:
             message="YR_DATASYSTEM_DEPLOYED is false, and calls that need none were not asked for; "
             "set bypass_datasystem=True, or unset the variable: every yr daemon is a data system",
         )
+    if not conf.tenant_id and not conf.auth_token:
+        conf.tenant_id = tenant_of_parent()
     for name, variable in _TEXT_VARIABLES.items():
         if getattr(conf, name) == "":
             setattr(conf, name, os.environ.get(variable, ""))
@@ -109,6 +111,16 @@ def fill(conf: Config) -> None:
         if getattr(conf, name):
             no_effect(f"Config.{name}", f"the key files are not read, and {USE_TLS}")
             break
+
+
+def tenant_of_parent() -> str:
+    """Return the tenant that the parent process has named in its ``Config``, if the edition passes that on."""
+    tenant = _context.of_parent()[1]
+    if not tenant or _edition.has(_edition.Rule.CHILD_TENANT):
+        return tenant
+    if tenant != (os.environ.get("YR_TENANT_ID") or "default"):
+        _edition.notice(_edition.Rule.CHILD_TENANT, f"this child process does not act as its parent's tenant {tenant}")
+    return ""
 
 
 def _use_login(conf: Config) -> None:

@@ -15,7 +15,7 @@ import threading
 import time
 from typing import Any, Callable, NoReturn
 
-from yr._base import edition as _edition
+from yr._base import context as _context, edition as _edition
 from yr._base.booleans import variable_is_on
 from yr._core.process import references
 from yr._core.protocol import control, wire
@@ -24,7 +24,6 @@ from yr._core.services.instances import RUNNING
 from yr._core.services.runtime import Runtime
 from yr._core.shared_memory.memfd import memfd
 from yr._core.transport.session import Dismissed
-from yr._programs import code as _code
 
 from . import program
 from .ending import THREAD_SECONDS, exit_now, flush_files, flush_stdio, leave
@@ -45,6 +44,7 @@ _log = logging.getLogger("yr.worker")
 def run(worker_id: str, token: str, socket_path: str) -> NoReturn:
     """Serve as worker ``worker_id`` of the agent at ``socket_path``; ends the process."""
     os.environ["YR_AGENT_SOCKET"] = socket_path  # so that a program that user code starts finds this node
+    _context.become_worker()
     _edition.choose(_edition.of_variable() or _edition.OLDEST)  # never that of a project in its folder
     program.prepare()
     try:
@@ -86,7 +86,7 @@ class Worker:
         for path in reversed(assignment["code_paths"]):
             if path and path not in sys.path:
                 sys.path.insert(0, path)
-        if _code.in_release():
+        if _context.in_release():
             from yr._programs import release as _release
 
             _release.prepare_worker(assignment["options"] or {})

@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import inspect
 import json
-import os
 import sys
 import threading
 from contextvars import ContextVar, copy_context
@@ -13,7 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
-from yr._base import edition as _edition, idempotency as _idempotency, units as _units
+from yr._base import context, edition as _edition, idempotency as _idempotency, units as _units
 from yr._programs import release as _release
 
 from . import _encoding, _hints, _node
@@ -69,7 +68,7 @@ class RunningCall:
         return []
 
 
-running_call: ContextVar[RunningCall | None] = ContextVar("yr_actor_turn", default=None)
+running_call: ContextVar[RunningCall | None] = context.turn
 
 
 def current_call() -> RunningCall | None:
@@ -77,8 +76,10 @@ def current_call() -> RunningCall | None:
     running = running_call.get()
     if running is not None and not running.effects.is_closed:
         return running
-    if running is not None or _node.is_host:
+    if running is not None or context.hosts_actors:
         _refuse_thread()
+    elif context.is_below_actors:
+        _idempotency.refuse_process(_node.ActorError)
     return None
 
 
@@ -237,7 +238,7 @@ class Call:
         import asyncio
 
         loop = asyncio.get_running_loop()
-        return await loop.run_in_executor(_node.threads(os.getpid()), copy_context().run, self.send, key)
+        return await loop.run_in_executor(_node.threads.get(), copy_context().run, self.send, key)
 
 
 def _as_step(name: str, shown: tuple[str, _encoding.Payload | None], key: str | None, send: Callable[..., Any]) -> Any:

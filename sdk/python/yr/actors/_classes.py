@@ -12,14 +12,13 @@ from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 
-from yr._base import units as _units
+from yr._base import context as _context, units as _units
 from yr._base.booleans import variable_is_on
 from yr._core.encoding.code import Code
 from yr._programs import (
     code as _code,
     job as _job,
     options as _options,
-    release as _release,
     runtime_env as _runtime_env,
     settings as _settings,
 )
@@ -205,7 +204,7 @@ def register(
     if _node.local:
         _node.local.register(classes, described)
         return
-    if _release.application() or not classes:
+    if _context.application() or not classes:
         return
     needs, *others = [{**_DEFAULTS, **options_of(cls), **given} for cls in classes]
     if any(other != needs for other in others):

@@ -9,8 +9,8 @@ import traceback
 from collections.abc import Sequence
 from typing import Any
 
-from yr import worker
 from yr._base import (
+    context,
     django as _django,
     idempotency as _idempotency,
     python_version as _python_version,
@@ -94,8 +94,9 @@ class Host:
             self._code = pickle.loads(code)  # keeps the subclasses that came with the classes alive
             self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
         # These come last, because the imports above may send requests.
-        _node.is_host, _idempotency.thread_check = worker.is_worker(), _calls.current_call
-        if _node.is_host:
+        _idempotency.thread_check = _calls.current_call
+        if context.is_worker:
+            context.host_actors()
             _node.runtime().hosts_workload = True
 
     def run(
@@ -118,7 +119,7 @@ class Host:
         """
         of, effects = self._classes[system], _calls.Effects()
         running_call = _calls.RunningCall((system, name), [*callers, f"{system}/{name}"], effects)
-        _idempotency.in_thread.set(False)  # asgiref copies variables back from its threads, unless they are set here
+        context.in_thread.set(False)  # asgiref copies variables back from its threads, unless they are set here
         token, slotted = _calls.running_call.set(running_call), _records.slotted.set({})
         try:
             _django.renew_connections()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import json
-import os
 import select
 import socket
 import threading
@@ -12,6 +11,7 @@ from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
+from yr._base.context import PerProcess
 from yr._core.process import tracing
 from yr._core.services.runtime import Runtime
 from yr._core.transport import http
@@ -26,9 +26,8 @@ PARAM_INVALID, USER_EXCEPTION, COMMUNICATION, DESERIALIZATION, USAGE = 1001, 200
 
 _TIMEOUT = 3600.0  # seconds; the node bounds every wait itself, unless it hangs
 _THREADS = 256  # awaited calls that a process has under way; more wait
-_thread_state = threading.local()
+_thread_state = PerProcess(threading.local)
 local: Any = None  # replaces the node under yr.testing
-is_host = False  # this process is a worker that runs actors
 
 
 class ActorError(YRRuntimeError):
@@ -40,11 +39,11 @@ class _Connection(http.KeptConnection):
 
     def __init__(self, where: Any) -> None:
         super().__init__(where)
-        self._owner = os.getpid(), where
+        self._node = where
 
     def serves(self, where: Any) -> bool:
         sock = self._connection.sock
-        if self._owner != (os.getpid(), where) or sock is None:
+        if self._node != where or sock is None:
             return False
         hung_up = select.poll()
         hung_up.register(sock if isinstance(sock, socket.socket) else sock.carrier.sock, select.POLLIN)
@@ -62,12 +61,14 @@ def runtime() -> Runtime:
     return found
 
 
-@functools.lru_cache(maxsize=1)
-def threads(pid: int) -> Executor:
-    """Return the thread pool for awaited calls. A loop's default pool is small, and shared with other code."""
+def _new_pool() -> Executor:
+    """Return a thread pool for awaited calls. A loop's default pool is small, and shared with other code."""
     from concurrent.futures import ThreadPoolExecutor
 
     return ThreadPoolExecutor(_THREADS, "yr-actors")
+
+
+threads = PerProcess(_new_pool)
 
 
 def qualified(name: str) -> str:
@@ -123,11 +124,12 @@ def request(method: str, target: str, body: bytes | None, *, is_call: bool = Fal
 
 
 def _exchange(own: Runtime, method: str, target: str, traceparent: str, body: bytes) -> tuple[int, bytes]:
-    connection = vars(_thread_state).pop("connection", None)  # an interrupted request's connection is not reused
+    state = _thread_state.get()
+    connection = vars(state).pop("connection", None)  # an interrupted request's connection is not reused
     where = own.session.node_path()
     if connection is None or not connection.serves(where):
         connection = _Connection(where)
     headers = (f"Traceparent: {traceparent}\r\n" if traceparent else "") + http.tenant_header(own.tenant)
     response: tuple[int, bytes] = connection.exchange(method, target, headers, body, _TIMEOUT)
-    _thread_state.connection = connection
+    state.connection = connection
     return response

@@ -8,11 +8,10 @@ from __future__ import annotations
 import functools
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextvars import ContextVar
 from multiprocessing.pool import ThreadPool
 from typing import Any, Callable
 
-from yr._base import idempotency as _idempotency, records as _records
+from yr._base import context, records as _records
 from yr._workloads.tasks import interpreter
 
 from ._calls import RunningCall, running_call
@@ -40,22 +39,8 @@ def install() -> None:
 
 def _bind(call: RunningCall, function: Callable[..., Any], is_awaited: bool = False) -> Callable[..., Any]:
     """Return a function that is part of a call in any thread. ``is_awaited``: the calling code will wait for it."""
-    variables: dict[ContextVar[Any], Any] = {
-        running_call: RunningCall(call.address, call.chain, call.effects, is_awaited and call.is_awaited),
-        _idempotency.entered: _idempotency.entered.get(None),
-        _idempotency.in_thread: True,
-        _records.slotted: _records.slotted.get({}),
-    }
-
-    def run(*args: Any, **kwargs: Any) -> Any:
-        tokens = [variable.set(value) for variable, value in variables.items()]
-        try:
-            return function(*args, **kwargs)
-        finally:
-            for token in tokens:
-                token.var.reset(token)
-
-    return run
+    in_thread = RunningCall(call.address, call.chain, call.effects, is_awaited and call.is_awaited)
+    return context.bind_to_turn(function, in_thread, {_records.slotted: _records.slotted.get({})})
 
 
 def _start(call: RunningCall, start: Any, thread: threading.Thread) -> None:

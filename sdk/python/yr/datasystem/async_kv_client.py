@@ -7,6 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, TypeVar
 
+from yr._base.context import PerProcess
 from yr.datasystem.async_lock import Lock
 from yr.datasystem.errors import OutcomeUnknownError
 from yr.datasystem.kv_client import ExistenceOpt, KVClient, _check_timeout
@@ -33,8 +34,8 @@ class AsyncKVClient:
 
     def __init__(self, host: str = "", port: int = 0, **options: Any) -> None:
         self._client = KVClient(host, port, **options)
-        self._calls = ThreadPoolExecutor(MAX_CALLS, "yr-keys")
-        self._waiting_reads = ThreadPoolExecutor(MAX_WAITING_READS, "yr-keys-wait")
+        self._calls = PerProcess(lambda: ThreadPoolExecutor(MAX_CALLS, "yr-keys"))
+        self._waiting_reads = PerProcess(lambda: ThreadPoolExecutor(MAX_WAITING_READS, "yr-keys-wait"))
         self._closed = False
 
     async def __aenter__(self) -> AsyncKVClient:
@@ -152,7 +153,7 @@ class AsyncKVClient:
 
         self._check_open()
         threads = self._waiting_reads if waits else self._calls
-        return await asyncio.get_running_loop().run_in_executor(threads, unless_closed)
+        return await asyncio.get_running_loop().run_in_executor(threads.get(), unless_closed)
 
     def _check_open(self) -> None:
         if self._closed:
@@ -161,6 +162,6 @@ class AsyncKVClient:
     def _disconnect(self) -> None:
         connection = self._client._client._connection
         connection.disconnect()  # this ends the calls that wait
-        self._calls.shutdown()
-        self._waiting_reads.shutdown()
+        self._calls.get().shutdown()
+        self._waiting_reads.get().shutdown()
         connection.disconnect()  # an init that had just begun may have connected again

@@ -322,7 +322,8 @@ class KVClient:
         """
         Validator.check_args_types([["key", key, str], ["amount", amount, int]])
         Validator.check_param_range("amount", amount, -(1 << 63), (1 << 63) - 1)
-        return ds.increment(self._client._connection, key, amount, _update_options(write_mode, ttl_second))
+        connection = self._client._connection
+        return ds.increment(connection, key, amount, _update_options(connection, write_mode, ttl_second))
 
     def compare_and_set(
         self, key: str, expected: Any, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0
@@ -342,7 +343,8 @@ class KVClient:
         """
         old, new = (None if value is None else _value(value) for value in (expected, val))
         Validator.check_args_types([["key", key, str]])
-        return ds.compare_and_set(self._client._connection, key, old, new, _update_options(write_mode, ttl_second))
+        connection = self._client._connection
+        return ds.compare_and_set(connection, key, old, new, _update_options(connection, write_mode, ttl_second))
 
     def set_if_absent(self, key: str, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0) -> bool:
         """Create a key, and return whether this call did. It is :meth:`compare_and_set` with ``expected=None``."""
@@ -528,10 +530,10 @@ def _bytes_of(view: memoryview) -> Any:
     return view.cast("B") if view.c_contiguous and view.nbytes else view.tobytes()
 
 
-def _update_options(write_mode: WriteMode | None, ttl_second: int) -> dict[str, Any]:
+def _update_options(connection: Any, write_mode: WriteMode | None, ttl_second: int) -> dict[str, Any]:
     """Check the options of an increment or a conditional write, and return them as fields of a ``KeyUpdate``."""
     is_default = write_mode is None
-    if write_mode is None and _edition.has(_edition.Rule.DURABLE_UPDATES):
+    if write_mode is None and connection.options.edition.has(_edition.Rule.DURABLE_UPDATES):
         write_mode = WriteMode.DURABLE
     elif write_mode is None:
         _edition.notice(_edition.Rule.DURABLE_UPDATES)

@@ -18,15 +18,15 @@ HELLO: dict[int, Any] = {1: ("role", "u"), 2: ("prefix", "s"), 3: ("language", "
     18: ("command", "s"), 19: ("has_progress_page", "b"), 20: ("worker", WORKER_STATE), 21: ("env_vars", ("map", "s")),
     22: ("leases", [LEASE]), 23: ("evicts", "b"), 24: ("function", "s"), 25: ("runtime_env", "s"), 26: ("apart", "b"),
     27: ("access_key", "s"), 28: ("secret_key", "y"), 29: ("edition", "s"), 30: ("ambient_token", "s"),
-    31: ("runs_in", "s"), 110: ("priority", "i")}
+    31: ("runs_in", "s"), 32: ("started_by", "s"), 110: ("priority", "i")}
 WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"), 4: ("node_ip", "s"),
     5: ("resume_token", "s"), 6: ("credit", "u"), 7: ("inline_put_budget", "u"), 8: ("inline_put_max", "u"),
     9: ("inline_result_max", "u"), 10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"),
     13: ("assignment", "y"), 14: ("store_capacity", "u"), 15: ("prefix", "s"), 16: ("checks_keys", "b"),
     17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 21: ("edition", "s"),
-    22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 120: ("limits", "b"),
-    121: ("knows_images", "b"), 155: ("second_holders", "b"), 160: ("extended_calls", "b"), 170: ("call_control", "b"),
-    190: ("counts_handles", "b")}
+    22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 25: ("inherited", HELLO),
+    120: ("limits", "b"), 121: ("knows_images", "b"), 155: ("second_holders", "b"), 160: ("extended_calls", "b"),
+    170: ("call_control", "b"), 190: ("counts_handles", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}
 AFFINITY: dict[int, Any] = {1: ("kind", "u"), 2: ("type", "u"), 3: ("scope", "u"), 4: ("tests", [LABEL_TEST])}
 PORT: dict[int, Any] = {1: ("number", "u"), 2: ("protocol", "s")}

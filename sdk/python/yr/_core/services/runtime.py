@@ -11,7 +11,7 @@ import sys
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Callable, cast
 
-from yr._base import edition as _edition
+from yr._base import context as _context, edition as _edition
 from yr._base.switching import RLock
 from yr._base.warn import no_effect
 from yr._core.encoding import serialization
@@ -152,6 +152,8 @@ class Runtime(Requests):
             "apart": not isinstance(where, str),
             "runs_in": job_worker() if role == ROLE_DRIVER else "",
         }
+        if role == ROLE_DRIVER:
+            hello["started_by"] = _context.worker_with_release()
         session = Session(where, hello, progress_fd) if isinstance(where, str) else _remote_session(where, hello)
         runtime = cls(session, role, sequence)
         runtime._memory.patience = patience
@@ -176,6 +178,8 @@ class Runtime(Requests):
             no_effect(
                 "YR_TOKEN", "this cluster is temporary or has no edition 0.5; to act as its tenant, set YR_JWT_TOKEN"
             )
+        if role == ROLE_DRIVER and (inherited := welcome["inherited"]):  # a restarted daemon may not know the worker
+            session.hello.update({name: inherited[name] for name in ("env_vars", "runtime_env", "interpreter")})
         runtime.job = welcome["job"]
         runtime.node = welcome["node"]
         runtime.node_ip = welcome["node_ip"]

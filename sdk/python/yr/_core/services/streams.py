@@ -99,11 +99,13 @@ class Streams:
         self._open(producer, frames.PRODUCER, flags, mode | frames.REPLICATED * replicated, _name(stream), **sizes)
         return producer
 
-    def subscribe(self, stream: str, name: str, kind: int = 0, persistent: bool | None = None) -> Consumer:
+    def subscribe(
+        self, stream: str, name: str, kind: int = 0, persistent: bool | None = None, edition: str | None = None
+    ) -> Consumer:
         """Open a consumer. Without ``persistent``, the edition decides about a subscription of a durable stream."""
         consumer = Consumer(self, stream)
         consumer.follows_edition = persistent is None
-        flags = frames.DURABLE * (persistent is None and _edition.has(Rule.PERSISTENT_SUBSCRIPTIONS))
+        flags = frames.DURABLE * (persistent is None and _edition.has(Rule.PERSISTENT_SUBSCRIPTIONS, edition))
         kind |= frames.PERSISTENT * bool(persistent)
         position = self._open(consumer, frames.CONSUMER, flags, kind, _name(stream), _name(name))
         consumer.fetched = consumer.given = position

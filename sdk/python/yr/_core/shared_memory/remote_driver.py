@@ -7,10 +7,10 @@ WRITE; what is read comes with READ into private memory, for each view anew, sin
 from __future__ import annotations
 
 import socket
+import threading
 import time
 import weakref
 from collections.abc import Iterator
-from threading import get_ident
 from typing import Any, Callable
 
 from yr._base.backoff import Backoff
@@ -59,7 +59,7 @@ class RemoteSession(Session):
 
     def _say(self, say: Callable[[], None]) -> None:
         """Have the line say something of its own, unless another thread writes: there will be another time."""
-        turns, me = self._turns, get_ident()
+        turns, me = self._turns, threading.get_ident()
         inside = WRITE in turns and turns[WRITE] == me
         try:
             if turns.setdefault(WRITE, me) == me:
@@ -78,7 +78,7 @@ class RemoteSession(Session):
         if self._leaving:
             return
         super().broken(e)
-        turns, me = self._turns, get_ident()
+        turns, me = self._turns, threading.get_ident()
         for turn in (READ, WRITE):
             # At once: who is inside a step of this thread finds out (see Line), and nobody waits for that.
             if turn in turns and turns[turn] == me:

@@ -84,7 +84,7 @@ def run(session: Served) -> None:
         if session._armed:
             quiet += 1
             if quiet <= ARMED_ROUNDS:
-                _sleep(poller, wake, STRAGGLER_MS)
+                _sleep(session, poller, wake, STRAGGLER_MS)
                 continue
             session._armed = False
             session.gather()
@@ -102,14 +102,14 @@ def run(session: Served) -> None:
             idle += 1
             if idle > PARK_AFTER and not session.dropped:
                 session._parked = True
-                _sleep(poller, wake, None)
+                _sleep(session, poller, wake, None)
                 session._parked = False
                 idle = 0
             else:
-                _sleep(poller, wake, TICK_MS)
+                _sleep(session, poller, wake, TICK_MS)
         else:
             idle = 0
-            _sleep(poller, wake, WORKER_TICK_MS if session.is_worker else TICK_MS)
+            _sleep(session, poller, wake, WORKER_TICK_MS if session.is_worker else TICK_MS)
         quiet = 0
     return None
 
@@ -125,20 +125,22 @@ def _listen(session: Served, poller: select.poll, wake: int, timeout: int) -> No
     finally:
         poller.unregister(fd)
     if wake in events:
-        _drain(wake)
+        _drain(session, wake)
     if fd in events:
         if session.reading():
-            _sleep(poller, wake, STRAGGLER_MS)  # a foreground thread reads; do not compete
+            _sleep(session, poller, wake, STRAGGLER_MS)  # a foreground thread reads; do not compete
         else:
             session.poll()
 
 
-def _sleep(poller: select.poll, wake: int, timeout: object) -> None:
+def _sleep(session: Served, poller: select.poll, wake: int, timeout: object) -> None:
     if poller.poll(timeout):
-        _drain(wake)
+        _drain(session, wake)
 
 
-def _drain(wake: int) -> None:
+def _drain(session: Served, wake: int) -> None:
+    if session.closed:  # under gevent this thread survives a fork, and the child may have reused the descriptor
+        return
     try:
         os.read(wake, 4096)
     except OSError:

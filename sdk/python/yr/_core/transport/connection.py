@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import socket
 from struct import Struct
-from typing import Any
+from typing import Any, cast
 
 from yr._core.protocol import control, wire
 from yr._core.protocol.wire import FrameError
@@ -45,10 +45,19 @@ def connect_socket(path: str) -> socket.socket:
         sock.settimeout(CONNECT_TIMEOUT)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER)
         sock.connect(path)
-        return sock
+        return adapted(sock)
     except BaseException:
         sock.close()
         raise
+
+
+def adapted(sock: socket.socket) -> socket.socket:
+    """Return a connected socket with a timeout in a form that a session can use, also if it is gevent's."""
+    if not type(sock).__module__.startswith("gevent"):
+        return sock
+    from yr._core.transport.cooperative import CooperativeSocket
+
+    return cast("socket.socket", CooperativeSocket(sock))
 
 
 def read_frame(sock: socket.socket) -> tuple[int, int, int, bytes]:

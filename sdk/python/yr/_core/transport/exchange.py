@@ -5,7 +5,7 @@ It is what :meth:`Session.flush` and :meth:`Session.receive` do, without what a 
 
 from __future__ import annotations
 
-from threading import get_ident
+import threading
 from time import monotonic
 
 from yr._base.origin import ours
@@ -25,7 +25,7 @@ def exchange(session: Session, frame: bytes, corr: int) -> bytes | None:
 
     ``None``: the answer is or will be filed, because another thread reads, or something else came first.
     """
-    turns, me, came, line, sent = session._turns, get_ident(), session._came, session._line, session._sent
+    turns, me, came, line, sent = session._turns, threading.get_ident(), session._came, session._line, session._sent
     busy = session.out or sent or came or session._data or session.dropped or session._down or not session.tells
     size, mine = len(frame), False
     try:
@@ -60,8 +60,7 @@ def exchange(session: Session, frame: bytes, corr: int) -> bytes | None:
         if session.out:
             session.flush()
         session._reads += 1
-        if session.tells:
-            session.spinner.spin(session._sock)
+        session.spinner.spin(session._sock)
         try:
             came += map(session._sock.recv, _MOST, WITHIN_TICK)  # type: ignore[union-attr]
         except OSError as e:

@@ -6,13 +6,14 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from yr._base.context import worker_id
 from yr._base.switching import RLock
 from yr._core.protocol import wire
 
 
 def job_worker() -> str:
     """Return the ID of the worker that runs this program as a submitted job, or ""."""
-    return os.environ.get("YR_RUNTIME_ID", "").removeprefix("runtime-") if "YR_SUBMISSION_ID" in os.environ else ""
+    return worker_id() if "YR_SUBMISSION_ID" in os.environ else ""
 
 
 class JobWaits:

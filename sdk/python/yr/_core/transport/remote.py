@@ -21,6 +21,7 @@ from yr._base.origin import ours
 from yr._base.switching import RLock
 from yr._base.system import NOWAIT, configure_tcp
 from yr._core.transport.checksums import Checked
+from yr._core.transport.connection import adapted
 
 INIT_CONNECTION, UNAUTHORIZED = 4002, 1014
 CONNECT_SECONDS = 10.0
@@ -61,7 +62,7 @@ class Remote:
 
     def connect(self, protocol: str = PROTOCOL) -> Plain | Secure | Checked:
         """Return a connection that the node has let in. Raises ``Refused``, or ``OSError``: try again."""
-        sock = self._dial()
+        sock = adapted(self._dial())
         try:
             sock.settimeout(CONNECT_SECONDS)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -22,7 +22,6 @@ import socket
 import threading
 import time
 from collections import deque
-from threading import get_ident
 from typing import Any, Callable
 
 from yr._base.backoff import Backoff
@@ -199,7 +198,9 @@ class Session(Incoming):
     def flush(self) -> None:
         """Write everything that is queued, and the releases of references that died meanwhile."""
         self.gather()
-        turns, me = self._turns, get_ident()
+        if not (self.out or self._line or self.dropped):
+            return
+        turns, me = self._turns, threading.get_ident()
         inside = WRITE in turns and turns[WRITE] == me  # user code that came in between
         while self.out or self._line or self.dropped:
             if self._down or self.closed:
@@ -305,7 +306,7 @@ class Session(Incoming):
     def _await_room(self) -> None:
         """The agent must read before more can be written; read meanwhile if nobody else does."""
         turns = self._turns
-        reads = READ not in turns or turns[READ] == get_ident()
+        reads = READ not in turns or turns[READ] == threading.get_ident()
         poller = select.poll()
         poller.register(self._sock, select.POLLOUT | (select.POLLIN if reads else 0))
         events = poller.poll(500 if reads else 50)
@@ -324,7 +325,7 @@ class Session(Incoming):
 
     def poll(self) -> None:
         """File what has arrived, without waiting. A no-op while another thread reads."""
-        turns, me = self._turns, get_ident()
+        turns, me = self._turns, threading.get_ident()
         inside = READ in turns and turns[READ] == me
         try:
             if turns.setdefault(READ, me) == me and not self._down and not self.closed:
@@ -350,7 +351,7 @@ class Session(Incoming):
 
     def _read_until(self, done: Callable[[], bool], deadline: float) -> bool:
         """Read until ``done()``; false at once if another thread reads."""
-        turns, me = self._turns, get_ident()
+        turns, me = self._turns, threading.get_ident()
         inside = READ in turns and turns[READ] == me
         try:
             if turns.setdefault(READ, me) != me:
@@ -568,7 +569,7 @@ class Session(Incoming):
 
         Who does not let go is a thread in whose midst a destructor waits for us: it will find out.
         """
-        me, end = get_ident(), time.monotonic() + TURN_SECONDS
+        me, end = threading.get_ident(), time.monotonic() + TURN_SECONDS
         for turn in (READ, WRITE):
             while self._turns.setdefault(turn, me) != me and time.monotonic() < end:
                 time.sleep(0.001)
@@ -622,7 +623,7 @@ class Session(Incoming):
             self.credit = welcome["credit"] or 1
             self._forget_read()
             self.yields_done = self.yields_asked
-            self._announcer = get_ident()
+            self._announcer = threading.get_ident()
             self._announce()
             self._down = False
         finally:
@@ -648,7 +649,7 @@ class Session(Incoming):
     def _await_announcement(self) -> None:
         """Pause a thread that queues frames, so that _announce ends. It may hold a lock that _announce needs."""
         end = time.monotonic() + TURN_SECONDS
-        while self._announcer not in (0, get_ident()) and time.monotonic() < end:
+        while self._announcer not in (0, threading.get_ident()) and time.monotonic() < end:
             time.sleep(0.001)
 
     def resume_state(self) -> dict:

@@ -9,8 +9,7 @@ import re
 from importlib import import_module
 from typing import Any
 
-from yr._base import django as _django
-from yr._programs import release as _release
+from yr._base import context as _context, django as _django
 
 
 def warning() -> str:
@@ -23,7 +22,7 @@ def warning() -> str:
         return ""
     problem = f"nothing serves Django's MEDIA_ROOT at {url}. If every visitor may read the uploads"
     folder, steps = _in_project(settings.MEDIA_ROOT), []
-    if not _release.application():
+    if not _context.application():
         steps.append("deploy the project's folder")
     if not folder:
         folder = "media"

@@ -13,7 +13,7 @@ import time
 import weakref
 from typing import TYPE_CHECKING, Any
 
-from yr._base import login as _login
+from yr._base import edition as _edition, login as _login
 from yr._base.booleans import variable_is_on
 from yr._base.ending import at_exit
 from yr._base.switching import RLock
@@ -25,7 +25,14 @@ from yr._core.services.runtime import Runtime, current, finish_leaving
 from yr._core.services.streams import Streams
 from yr._core.transport.session import ROLE_DATA, SessionLost
 from yr._programs import discovery as _discovery
-from yr._programs.settings import DS_PORT_IN_CLUSTER, Address, _split_scheme, _tenant_of, check_address
+from yr._programs.settings import (
+    DS_PORT_IN_CLUSTER,
+    Address,
+    _split_scheme,
+    _tenant_of,
+    check_address,
+    tenant_of_parent,
+)
 from yr.exception import YRError, info_of
 
 from . import status
@@ -68,6 +75,7 @@ class Options:
         self.connect_ms = int(os.environ.get("DATASYSTEM_CONNECT_TIME_MS") or connect_timeout_ms)
         self.request_ms = min(req_timeout_ms if req_timeout_ms > 0 else self.connect_ms, MAX_INT32)
         self.token = token
+        self.edition = _edition.keep()
         self.tenant = tenant_id or _tenant_of(token) or os.environ.get("DATASYSTEM_TENANT_ID") or _program_tenant()
         self.access_key = access[0] or os.environ.get("DATASYSTEM_ACCESS_KEY", "")
         self.secret_key = access[1] or os.environ.get("DATASYSTEM_SECRET_KEY", "")
@@ -92,7 +100,11 @@ class Connection:
         with self.lock:
             if self.keys is not None:
                 return
-            self._runtime = runtime = self._connect()
+            runtime = self._connect()
+            if self.keys is not None:  # the lock admits signal handlers, and greenlets if it precedes gevent's patches
+                runtime.close()
+                return
+            self._runtime = runtime
             self._wanted = True
             _open.add(self)
             at_exit(_close_all)
@@ -285,7 +297,8 @@ def _program_tenant() -> str:
     """Return the tenant that this program has, or would get from ``yr.init()``: its workers have the same."""
     if isinstance(runtime := current(), Runtime):
         return runtime.tenant
-    return os.environ.get("YR_TENANT_ID") or _tenant_of(os.environ.get("YR_JWT_TOKEN") or _login.resolve().token)
+    named = tenant_of_parent() or os.environ.get("YR_TENANT_ID")
+    return named or _tenant_of(os.environ.get("YR_JWT_TOKEN") or _login.resolve().token)
 
 
 def program() -> str:

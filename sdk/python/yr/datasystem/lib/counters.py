@@ -51,7 +51,7 @@ def increment(connection: Connection, key: str, amount: int, options: dict[str, 
     if "caller" not in fields:
         raise unknown_outcome(key, cause)
     unanswered = _Unanswered(connection, fields, began, cause)
-    if not _edition.has(_edition.Rule.DURABLE_UPDATES):
+    if not connection.options.edition.has(_edition.Rule.DURABLE_UPDATES):
         raise unanswered.error()
     return unanswered.repeat(began[0])
 

@@ -154,7 +154,8 @@ class StreamClient(_Client):
         """Open the consumer of a subscription."""
 
         def subscribe() -> Consumer:
-            opened = self._connection.streams().subscribe(stream_name, sub_name, subscription_type, persistent)
+            edition = self._connection.options.edition.name or None
+            opened = self._connection.streams().subscribe(stream_name, sub_name, subscription_type, persistent, edition)
             return Consumer(self._connection, opened)
 
         return self._give(None, subscribe)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import time
 from typing import Any, Callable
 from urllib.parse import urlencode
@@ -12,6 +11,7 @@ from urllib.parse import urlencode
 import msgpack
 
 from yr._base.backoff import Backoff
+from yr._base.context import PerProcess
 from yr._core.services.runtime import current, require
 from yr._core.transport.http import KeptConnection, tenant_header
 from yr._workloads.tasks.data import errors
@@ -31,7 +31,7 @@ _KINDS: dict[int, type[YRError]] = {
     errors.NOT_FOUND: errors.NotFound,
 }
 
-_idle: list[tuple[tuple[int, Any], KeptConnection]] = []  # by process ID and node
+_idle: PerProcess[list[tuple[Any, KeptConnection]]] = PerProcess(list)  # connections with their nodes
 local: Callable[[str, str, dict[str, Any]], Any] | None = None  # replaces the cluster under yr.testing
 waits_for_space: Callable[[], bool] | None = None  # set in a worker, whose task must not fail for lack of space
 
@@ -124,22 +124,22 @@ def _request(method: str, path: str, body: dict[str, Any] | None, timeout: float
 
 
 def _exchange(where: Any, method: str, path: str, body: bytes | None, timeout: float) -> tuple[int, bytes]:
-    key, headers = (os.getpid(), where), _HEADERS + tenant_header(tenant())
-    connection = _take_idle(key) or KeptConnection(where)
+    idle, headers = _idle.get(), _HEADERS + tenant_header(tenant())
+    connection = _take_idle(idle, where) or KeptConnection(where)
     try:
         response = connection.exchange(method, "/yr/v1/tasks" + path, headers, body or b"", timeout)
     except BaseException:
         connection.close()
         raise
-    _idle.append((key, connection))
+    idle.append((where, connection))
     return response
 
 
-def _take_idle(key: tuple[int, Any]) -> KeptConnection | None:
+def _take_idle(idle: list[tuple[Any, KeptConnection]], where: Any) -> KeptConnection | None:
     with contextlib.suppress(IndexError):
         while True:
-            idle_key, connection = _idle.pop()
-            if idle_key == key:
+            its_node, connection = idle.pop()
+            if its_node == where:
                 return connection
             connection.close()
     return None

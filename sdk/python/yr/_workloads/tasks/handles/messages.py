@@ -12,7 +12,7 @@ from yr._base import idempotency as _idempotency
 from yr._workloads.tasks.data import client, errors, fingerprint, values
 from yr._workloads.tasks.steps.steps import once
 from yr._workloads.tasks.steps.streams import LONG_POLL
-from yr.exception import GetTimeoutError, YRValueError
+from yr.exception import GetTimeoutError, YRRuntimeError, YRValueError
 
 _MAX_EVENT = 1 << 20  # bytes
 
@@ -21,7 +21,7 @@ def encode(target: Any, event: str, value: Any, key: str | None) -> dict[str, An
     """Return the request that sends an event. Its field ``request`` is empty if the event has no key."""
     if key is not None and not (isinstance(key, str) and key):
         raise YRValueError(errors.INVALID, message=f"the key of an event is text, and not empty: {key!r:.60}")
-    _idempotency.check_thread()
+    _idempotency.check_caller(YRRuntimeError)
     _idempotency.note_change()
     key = key or _idempotency.next_key("send", target, event, value) or ""
     request = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # 0.1.0 ignores "key"

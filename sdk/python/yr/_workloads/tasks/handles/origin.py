@@ -11,10 +11,10 @@ import sys
 from collections.abc import Mapping
 from typing import Any, Callable
 
-from yr._base import edition as _edition, modules
+from yr._base import context as _context, edition as _edition, modules
 from yr._base.booleans import variable_is_on
 from yr._core.services.runtime import require
-from yr._programs import code as _code, options as _options, release as _release
+from yr._programs import code as _code, options as _options
 from yr._programs.options import check_containers
 from yr._programs.reads import Reads
 from yr._programs.runtime_env import is_package
@@ -87,7 +87,7 @@ class Origin:
         if self.function is None:
             response: dict[str, Any] = client.get("/functions", project=self._project(), name=self.name)
         elif self._is_released():
-            project, release = _release.application(), _release.sequence()
+            project, release = _context.application(), _context.release_sequence()
             response = client.get("/functions", project=project, name=self.name, release=release)
         elif host and self._is_running_task(host):
             response = {"queue": host.function["queue"], "runner": "native"}
@@ -109,7 +109,7 @@ class Origin:
         if self.function is None:
             raise YRValueError(errors.INVALID, message=f"task {self.name} was found by its name; deploy its definition")
         if self._is_released():
-            text = f"task {self.name} belongs to the application {_release.application()}; deploy it with `yr deploy`"
+            text = f"task {self.name} belongs to the application {_context.application()}; deploy it with `yr deploy`"
             raise YRValueError(errors.INVALID, message=text)
         schedule: dict[str, Any] = {"cron": self.cron}
         if deploy and self.cron:
@@ -174,11 +174,11 @@ class Origin:
                 raise YRValueError(errors.INVALID, message=text) from None
 
     def _is_released(self) -> bool:
-        return bool(_release.application()) and not client.local
+        return bool(_context.application()) and not client.local
 
     def _project(self) -> str:
         host = attempt.host
-        return self.project or _release.application() or (host.function["project"] if host else client.tenant())
+        return self.project or _context.application() or (host.function["project"] if host else client.tenant())
 
 
 class _Imported:

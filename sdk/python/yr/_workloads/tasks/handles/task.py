@@ -13,9 +13,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, overload
 
-from yr._base import idempotency as _idempotency, units as _units
+from yr._base import context as _context, idempotency as _idempotency, units as _units
 from yr._core.process import tracing
-from yr._programs import code as _code, release as _release
+from yr._programs import release as _release
 from yr._workloads import needs as _needs
 from yr._workloads.tasks.data import client, errors, fingerprint, values
 from yr._workloads.tasks.data.journal import SUCCEEDED
@@ -25,7 +25,7 @@ from yr._workloads.tasks.handles.run import Run
 from yr._workloads.tasks.steps import attempt, branches, variables
 from yr._workloads.tasks.steps.calls import Call
 from yr._workloads.tasks.steps.steps import Exceptions, check_exceptions, once
-from yr.exception import YRTypeError, YRValueError
+from yr.exception import YRRuntimeError, YRTypeError, YRValueError
 
 R = TypeVar("R")
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ class Task(Generic[P, R]):
 
     def __reduce_ex__(self, protocol: Any) -> Any:
         module, name = self.__module__, getattr(self, "__name__", "")
-        if _code.in_release() and getattr(getattr(sys.modules.get(module), name, 0), "_origin", 0) is self._origin:
+        if _context.in_release() and getattr(getattr(sys.modules.get(module), name, 0), "_origin", 0) is self._origin:
             return _import_task, (f"{module}:{name}", self._options)
         return super().__reduce_ex__(protocol)
 
@@ -102,7 +102,7 @@ class Task(Generic[P, R]):
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Start the task, and return once the start is on disk. See ``options`` for a transaction of Django."""
-        _idempotency.check_thread()
+        _idempotency.check_caller(YRRuntimeError)
         _idempotency.note_change()
         if "key" not in self._options and (key := _idempotency.next_key("start", self._origin.name, args, kwargs)):
             return self.options(key=key).start(*args, **kwargs)
@@ -168,7 +168,7 @@ class Task(Generic[P, R]):
         """Start a task for each call that the built-in ``map`` would make. Up to 250 share one disk write."""
         if "key" in self._options:
             raise YRValueError(errors.INVALID, message="a key names one task; use start() with it, not map()")
-        _idempotency.check_thread()
+        _idempotency.check_caller(YRRuntimeError)
         if _idempotency.is_active():  # each needs a key of its own
             start: Any = self.start
             return [start(*args) for args in zip(*iterables)]

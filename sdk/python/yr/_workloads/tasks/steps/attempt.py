@@ -10,7 +10,7 @@ import time
 from collections.abc import Coroutine
 from typing import Any, Callable, NoReturn, TypeVar
 
-from yr._base import edition as _edition
+from yr._base import context as _context, edition as _edition
 from yr._worker.ending import flush_stdio
 from yr._workloads.tasks.data import errors, values
 from yr._workloads.tasks.data.journal import Journal
@@ -222,13 +222,13 @@ class Worker:
 
 
 def running() -> RunningAttempt | None:
-    """``current`` for the SDK's own use."""
-    return host.attempt if host else None
+    """Return the attempt whose journal records the calling code. A forked child has none."""
+    return host.attempt if host and not _context.is_forked_from_worker else None
 
 
 def current() -> Attempt | None:
     """The attempt of the calling code; ``None`` outside of a task."""
-    return running()
+    return host.attempt if host else None
 
 
 def progress(value: Any) -> None:

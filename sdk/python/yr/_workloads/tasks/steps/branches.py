@@ -9,6 +9,7 @@ import threading
 from collections.abc import Iterator
 from typing import Any, Callable
 
+from yr._base import context as _context
 from yr._workloads.tasks import interpreter
 from yr._workloads.tasks.data.journal import Record
 from yr._workloads.tasks.steps import attempt as attempts
@@ -113,9 +114,9 @@ def of(attempt: RunningAttempt) -> Branches:
     return attempt.part(Branches)
 
 
-_branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("yr_branch", default=None)
+_branch: contextvars.ContextVar[Branch | None] = _context.branch
 # Not a field of the branch: asyncio.to_thread lends the caller's branch to a thread, and both may then run.
-running_step: contextvars.ContextVar[StepCall | None] = contextvars.ContextVar("yr_step", default=None)
+running_step: contextvars.ContextVar[StepCall | None] = _context.step
 in_thread = threading.local()  # ``job`` is the branch of the job that a pool's thread runs
 
 

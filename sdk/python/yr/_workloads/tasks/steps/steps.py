@@ -13,7 +13,7 @@ from random import SystemRandom
 from typing import Any, Callable, TypeVar, Union, overload
 
 from yr import trace
-from yr._base import edition as _edition, units as _units
+from yr._base import context as _context, edition as _edition, units as _units
 from yr._base.backoff import exponential
 from yr._core.process import tracing
 from yr._workloads.tasks import interpreter
@@ -50,10 +50,16 @@ def step_key() -> str:
     calls. An argument that may be a recent or future time costs one more disk write before the step. Examples are
     dates, whole Unix times, and floats above 1 with over four decimals.
     """
-    if not (call := running_call()):
+    if not (call := running_call() or _step_of_parent()):
         raise YRValueError(errors.INVALID, message="step_key() is known only inside of a step that a task has called")
     plain_steps.check_key(call)
     return call.key()
+
+
+def _step_of_parent() -> Call | None:
+    """Return the step in which this process was forked, if there is one."""
+    branch = _context.branch.get() if _context.is_forked_from_worker else None
+    return branch.step() if branch else None
 
 
 def now() -> datetime.datetime:
