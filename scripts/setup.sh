@@ -15,6 +15,8 @@
 #   - with `scripts/setup.sh poetry`: Poetry for the test of poetry.lock, into build/tools
 #   - with `scripts/setup.sh guide`: PostgreSQL, Redis and the wheels for the test of docs/deploy-an-existing-project.md
 #   - with `scripts/setup.sh task-libraries`: uvloop and MCP for the tests of tasks, into build/tools
+#   - with `scripts/setup.sh places`: gevent, gunicorn, uvloop and a notebook kernel, into build/tools; with
+#     `free-threaded`: the same in conda-forge's free-threaded Python
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
 #     client, IPython, Matplotlib and the files of Debian's nginx, sudo and ping, into build
 #   - with `scripts/setup.sh nvidia-hook`: NVIDIA's nvidia-cdi-hook, into build/tools
@@ -295,6 +297,15 @@ case ${1:-} in
     ;;
   java21) conda_forge java21 "openjdk 21.*" || die "conda-forge did not deliver Java 21, which the tests of virtual threads need" ;;
   pythons) pythons "${@:2}" ;;
+  free-threaded)
+    conda_forge free-threaded "python 3.14.*" "python_abi 3.14.* *_cp314t" pip ||
+      die "conda-forge did not deliver the free-threaded Python, which these tests need"
+    if ! cmp -s test/places/requirements.txt "$tools/free-threaded/requirements.txt"; then
+      say "installing test/places/requirements.txt into build/tools; gevent is compiled, which takes minutes"
+      "$tools/free-threaded/bin/python" -m pip install -q --disable-pip-version-check -r test/places/requirements.txt
+      cp test/places/requirements.txt "$tools/free-threaded/"
+    fi
+    ;;
   postgres) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || apt_install postgresql ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
   guide)
@@ -308,10 +319,11 @@ case ${1:-} in
       cp test/tasks/guide.txt "$tools/guide/requirements.txt"
     fi
     ;;
-  multinode | task-libraries | poetry | frameworks | docs)
+  multinode | task-libraries | places | poetry | frameworks | docs)
     case $1 in
       multinode) requirements=test/tasks/requirements.txt ;;
       task-libraries) requirements=test/tasks/libraries.txt ;;
+      places) requirements=test/places/requirements.txt ;;
       poetry) requirements=test/tasks/poetry.txt ;;
       frameworks) requirements=test/dashboard/frameworks.txt ;;
       docs) requirements=scripts/docs/requirements.txt ;;
@@ -456,5 +468,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|java21|pythons VERSION...|containers|nvidia-hook|nixl|mooncake|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|java21|pythons VERSION...|containers|nvidia-hook|nixl|mooncake|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|places|free-threaded|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

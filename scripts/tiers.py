@@ -213,6 +213,7 @@ def more_steps() -> list[Step]:
         suite("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
         suite("tasks", "test/tasks").needing(*setup("multinode")),
         system.needing(*setup("multinode")),  # not beside `nodes`, because both run several tests at a time
+        pytest("places", "test/places").needing(*setup("places")),
         pytest("conformance", "test/conformance"),
         containers("containers"),
         go_test("upgrade", ["test/several"], f"run={UPGRADE}", variant="long").with_last_release(),
@@ -236,7 +237,9 @@ def more_steps() -> list[Step]:
 
 
 def long_steps() -> list[Step]:
-    python = pytest("python-long", "-m", "long", "--ignore=test/installs", "--ignore=test/released")
+    python = pytest(
+        "python-long", "-m", "long", *(f"--ignore=test/{each}" for each in ("installs", "released", "places"))
+    )
     python = python.needing(
         *SDKS,
         "make -C test",
@@ -256,6 +259,7 @@ def long_steps() -> list[Step]:
         go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus|ADurable)", "timeout=30m", variant="long"),
         go_test("trees-known", ["test/mixed"], "run=^TestTreesOf(Known|Fixed)Faults$", "parallel=4", variant="long"),
         python.with_last_release(),
+        pytest("places-long", "-m", "long", "test/places").needing(*setup("places", "free-threaded")),
         nixl.needing(*SDKS, *setup("nixl"), "make -C test devices nixl").with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),
         containers("containers-long", "-m", "long").needing(*setup("postgres", "nvidia-hook")).with_last_release(),
