@@ -28,10 +28,10 @@ from yr.datasystem import KVClient
 APP = Path(__file__).with_name("app")
 TENANT = "team"
 PYTHONS = ("places", "free-threaded")  # folders of build/tools, and arguments of scripts/setup.sh
-HOSTS = ("program", "command", "function", "service", "task", "step", "actor")
+HOSTS = ("program", "command", "function", "service", "async-service", "task", "step", "actor")
 # The places, with the number of copies of the behaviors that each runs.
 IN_PROCESS = {"directly": 1, "threads": 2, "shared-pool": 2, "thread-pool": 2, "asyncio": 2, "uvloop": 2}
-HANDLERS = {"signal-handler": 1, "exit-handler": 1}
+HANDLERS = {"signal-handler": 1, "signal-to-thread": 1, "exit-handler": 1}
 CHILDREN = {
     **dict.fromkeys(("fork", "fork-unconnected", "spawn", "spawn-unconnected", "forkserver", "process-pool"), 2),
     "fork-asyncio": 4,
@@ -41,6 +41,12 @@ CHILDREN = {
     "notebook": 3,
 }
 PLACES = {**IN_PROCESS, **HANDLERS, **CHILDREN}
+FAILED_ONCE = [
+    *(("program", place) for place in ("spawn", "fork-asyncio", "gevent-late")),
+    *((host, "fork") for host in ("task", "step", "actor")),
+    ("command", "directly"),
+    *((host, "signal-to-thread") for host in ("service", "async-service")),
+]
 
 # Parts of the messages of the errors that the manual lists.
 NOT_CONNECTED = ("system not initialized", "runtime not enable")
@@ -61,7 +67,8 @@ env = {{ COLOR = "green", OUTCOMES = "{port}" }}
 secrets = ["PIN"]
 
 [tool.yr.services]
-handler = {{ entry = "hosts:in_service", timeout = 150 }}
+service = {{ entry = "hosts:in_service", timeout = 150 }}
+async-service = {{ entry = "hosts:in_async_service", timeout = 150 }}
 identity = {{ entry = "hosts:identity", min = 1 }}
 gunicorn = {{ command = "{gunicorn} web:app", public = true }}
 preloaded = {{ command = "{gunicorn} --preload web:app", public = true }}
@@ -91,7 +98,7 @@ class Cluster:
         outcomes = self._call(host, place, name)
         if place != "exit-handler":
             return outcomes
-        if host in ("service", "task", "step", "actor"):  # the others end with their program
+        if host not in ("program", "command", "function"):  # those end with their program
             yr.kill_instance(outcomes[0]["instance"])
         connection = self.listener.accept()[0]
         connection.settimeout(TIMEOUT)
@@ -101,10 +108,9 @@ class Cluster:
         return received
 
     def _call(self, host: str, place: str, name: str) -> Any:
-        if host == "service":
-            return json.loads(self.yr("invoke", "places/handler", json.dumps({"place": place, "name": name})))[
-                "outcomes"
-            ]
+        if host.endswith("service"):
+            response = self.yr("invoke", f"places/{host}", json.dumps({"place": place, "name": name}))
+            return json.loads(response)["outcomes"]
         if host in ("task", "step"):
             return tasks.find(f"in_{host}", project="places").start(place, name).result(2 * TIMEOUT)
         if host == "actor":
@@ -174,10 +180,11 @@ def check(name: str, outcomes: list[dict[str, Any]], right: dict[str, Any], erro
 
 
 def cells() -> list[Any]:
-    """Return all cells. Those that are not long have each place twice, and each host about equally often."""
+    """Return all cells. Those that are not long have each place and each host, and the cells that have failed."""
     draw = random.Random(int(os.environ.get("SEED") or 1))
     hosts, places = draw.sample(HOSTS, len(HOSTS)), draw.sample(list(PLACES), len(PLACES))
-    drawn = {(PYTHONS[0], hosts[turn % len(hosts)], place) for turn, place in enumerate(2 * places)}
+    drawn = {(PYTHONS[0], hosts[turn % len(hosts)], place) for turn, place in enumerate(places)}
+    drawn |= {(PYTHONS[0], *cell) for cell in FAILED_ONCE}
     every = [(python, host, place) for python in PYTHONS for host in HOSTS for place in PLACES]
     return [pytest.param(*cell, marks=() if cell in drawn else pytest.mark.long) for cell in every]
 
@@ -188,7 +195,7 @@ def test_a_cell(cluster: Cluster, host: str, place: str) -> None:
     outcomes = cluster.visit(host, place, name)
     assert len(outcomes) == PLACES[place]
     # An actor's method may run in the main thread. A signal handler that interrupts it is then part of the method.
-    is_in_method = place in IN_PROCESS or (place == "signal-handler" and outcomes[0]["actor_calls"] == "added")
+    is_in_method = place in IN_PROCESS or (place.startswith("signal") and outcomes[0]["actor_calls"] == "added")
     errors = listed_errors(place, lacks_method=host == "actor" and not is_in_method)
     check(name, outcomes, right_values(has_release=host not in ("program", "function")), errors)
 
@@ -215,6 +222,12 @@ def test_a_program_of_another_tenant_does_not_get_the_release_of_a_worker(cluste
     worker = json.loads(cluster.yr("invoke", "places/identity", "{}"))
     for tenant, pin in (TENANT, "1234"), ("default", "None"):
         assert cluster.node.run(cluster.python, "-c", program % tenant, env=worker) == f"{pin}\n"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("cluster", PYTHONS, indirect=True)
+def test_threads_that_compete_for_one_session_get_their_own_results(cluster: Cluster) -> None:
+    assert cluster.node.run(cluster.python, cluster.scripts / "contention.py") == "right\n"
 
 
 def test_the_manual_lists_the_errors() -> None:

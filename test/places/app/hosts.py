@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import sys
+from multiprocessing.pool import ThreadPool
 from typing import Any
 
 import yr
@@ -21,6 +23,13 @@ in_function = yr.invoke(visit)  # of a program
 
 def in_service(event: dict[str, str], context: Any) -> dict[str, Outcomes]:
     return {"outcomes": visit(event["place"], event["name"])}
+
+
+async def in_async_service(event: dict[str, str], context: Any) -> dict[str, Outcomes]:
+    """The main thread of this service sleeps in an event loop."""
+    # A child that is forked from a thread of ThreadPoolExecutor fails at its exit, because it joins that thread.
+    with ThreadPool(1) as pool:
+        return await asyncio.to_thread(pool.apply, in_service, (event, context))
 
 
 def identity(event: object, context: Any) -> dict[str, str]:

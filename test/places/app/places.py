@@ -102,7 +102,18 @@ def in_process_pool(name: str) -> Outcomes:
         return list(pool.map(run, [name] * COPIES))
 
 
-def in_signal_handler(name: str) -> Outcomes:
+def _signal_process() -> Callable[[], object]:
+    return subprocess.Popen(f"kill -USR1 {os.getpid()}", shell=True).wait
+
+
+def _signal_thread() -> Callable[[], object]:
+    """The kernel may give a signal to any thread. Nothing then wakes the main thread, which runs the handler."""
+    thread = threading.Thread(target=signal.raise_signal, args=(signal.SIGUSR1,))
+    thread.start()
+    return thread.join
+
+
+def in_signal_handler(send: Callable[[], Callable[[], object]], name: str) -> Outcomes:
     """The signal arrives while the host waits in the SDK, and the handler ends that wait."""
     outcomes: queue.SimpleQueue[dict[str, Any]] = queue.SimpleQueue()
 
@@ -112,8 +123,9 @@ def in_signal_handler(name: str) -> Outcomes:
 
     behaviors.client()
     _on_signal.append(handle)
-    with subprocess.Popen(f"kill -USR1 {os.getpid()}", shell=True):
-        behaviors.client().get([f"{name}-handled"], sub_timeout_ms=1000 * TIMEOUT)
+    await_sender = send()
+    behaviors.client().get([f"{name}-handled"], sub_timeout_ms=1000 * TIMEOUT)
+    await_sender()
     return [outcomes.get_nowait()]
 
 
@@ -154,7 +166,8 @@ PLACES: dict[str, Callable[[str], Outcomes]] = {
         ]
     },
     "process-pool": in_process_pool,
-    "signal-handler": in_signal_handler,
+    "signal-handler": functools.partial(in_signal_handler, _signal_process),
+    "signal-to-thread": functools.partial(in_signal_handler, _signal_thread),
     "exit-handler": in_exit_handler,
     **{way: functools.partial(in_program, "greenlets.py", way) for way in ("gevent", "gevent-late", "gevent-fork")},
     "notebook": functools.partial(in_program, "notebook.py"),

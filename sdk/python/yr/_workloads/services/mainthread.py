@@ -18,6 +18,9 @@ from yr._workloads.services.failure import message_of
 
 T = TypeVar("T")
 
+# Seconds that the main thread sleeps at most. A signal that the kernel gives to another thread does not wake it.
+_SIGNAL_DELAY = 0.5
+
 
 class MainThread:
     """The main thread calls ``run``; other threads call the rest. ``call`` works only before the first ``start``."""
@@ -35,10 +38,16 @@ class MainThread:
         """Run calls, and later the event loop, until ``end``."""
         while not self._ended:
             if self._loop is None:
-                self._work.get()()
+                self._next_work()()
             else:
                 asyncio.set_event_loop(self._loop)
-                self._loop.run_forever()
+                _run_forever(self._loop)
+
+    def _next_work(self) -> Callable[[], None]:
+        try:
+            return self._work.get(timeout=_SIGNAL_DELAY)
+        except queue.Empty:
+            return lambda: None
 
     def call(self, function: Callable[[], T]) -> T:
         """Call a function while no loop runs, which Django and ``asyncio.run`` insist on."""
@@ -87,6 +96,18 @@ class MainThread:
             self._work.put(work)
         else:
             self._loop.call_soon_threadsafe(work)
+
+
+def _run_forever(loop: asyncio.AbstractEventLoop) -> None:
+    def wake() -> None:
+        nonlocal timer
+        timer = loop.call_later(_SIGNAL_DELAY, wake)
+
+    timer = loop.call_later(_SIGNAL_DELAY, wake)
+    try:
+        loop.run_forever()
+    finally:
+        timer.cancel()
 
 
 async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
