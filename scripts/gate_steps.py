@@ -103,7 +103,8 @@ def stages() -> list[Stage]:
     """Returns the stages in their order. Minutes are estimates unless a comment says that they were measured."""
     by_tier = {tier: [built(step) for step in steps] for tier, steps in tiers().items()}
     [mixed] = [step for step in by_tier["test-long"] if step.name == "mixed"]
-    by_tier["test-long"].remove(mixed)
+    [places] = [step for step in by_tier["test-long"] if step.name == "places-long"]
+    by_tier["test-long"] = [step for step in by_tier["test-long"] if step not in (mixed, places)]
     cpp, sdks = [*BUILD, *setup("cpp"), "scripts/cpp.sh build"], [*BUILD, *SDKS]
     pythons = [*sdks, *setup("pythons 3.9 3.10 3.11 3.12 3.13 3.14")]
     containers = [*sdks, *setup("containers", "multinode", "postgres", "nvidia-hook")]
@@ -134,6 +135,7 @@ def stages() -> list[Stage]:
             (45, make("test-ray", read_pytest, needs=[*BUILD, *setup("ray")])),
             (7, make("test-cgroup2", read_pytest, needs=[*BUILD, *setup("containers", "qemu")])),  # measured
             (6, make("test-containers", read_pytest, needs=containers).with_last_release()),  # measured
+            (6, places),
             (21, make("test-llm", read_pytest, needs=[*BUILD, *setup("llm")])),  # measured
             (5, make("test-devices", read_pytest_runs, needs=[*cpp, *setup("nixl")]).with_last_release()),  # measured
         ),

@@ -107,6 +107,12 @@ class Cluster:
         until(lambda: not Path("/proc", str(outcomes[0]["pid"]), "cwd").exists(), TIMEOUT)
         return received
 
+    def request(self, service: str, name: str) -> dict[str, Any]:
+        """Return the outcomes of one request to a web service."""
+        [url] = re.findall(rf"{service}\b.*?(http://\S+)", self.yr("apps show"))
+        with urllib.request.urlopen(f"{url}?{name}", timeout=TIMEOUT) as response:
+            return json.load(response)
+
     def _call(self, host: str, place: str, name: str) -> Any:
         if host.endswith("service"):
             response = self.yr("invoke", f"places/{host}", json.dumps({"place": place, "name": name}))
@@ -203,15 +209,16 @@ def test_a_cell(cluster: Cluster, host: str, place: str) -> None:
 @pytest.mark.parametrize("service", ["gunicorn", "preloaded"])
 @pytest.mark.parametrize("cluster", [PYTHONS[0], pytest.param(PYTHONS[1], marks=pytest.mark.long)], indirect=True)
 def test_gunicorn_with_gevent(cluster: Cluster, service: str) -> None:
-    name, shown = uuid.uuid4().hex, cluster.yr("apps show")
-    [url] = re.findall(rf"{service}\b.*?(http://\S+)", shown)
-
-    def request(_: int) -> Any:
-        with urllib.request.urlopen(f"{url}?{name}", timeout=TIMEOUT) as response:
-            return json.load(response)
-
+    name = uuid.uuid4().hex
     with ThreadPoolExecutor(6) as visitors:
-        check(name, list(visitors.map(request, range(6))), right_values(has_release=True), {})
+        outcomes = list(visitors.map(cluster.request, [service] * 6, [name] * 6))
+    check(name, outcomes, right_values(has_release=True), {})
+
+
+@pytest.mark.parametrize("cluster", PYTHONS[:1], indirect=True)
+def test_a_forked_child_of_a_step_knows_its_task_and_its_key(cluster: Cluster) -> None:
+    of_step, of_child = tasks.find("identify", project="places").start().result(TIMEOUT)
+    assert of_step == of_child
 
 
 @pytest.mark.parametrize("cluster", PYTHONS[:1], indirect=True)

@@ -124,6 +124,29 @@ print(yr.get(Worker.invoke().look.invoke()))"""
     declare(shop)
 
 
+def test_a_program_of_a_service_keeps_the_release_through_a_crash_of_the_daemon(shop):
+    program = """import os, pathlib, time, yr
+yr.init()
+while True:
+    asked = pathlib.Path("asked")
+    if asked.exists():
+        mode = yr.get(yr.instance(type("Mode", (), {"read": lambda _: os.getenv("MODE")})).invoke().read.invoke())
+        yr.kv_write(asked.read_text(), str(mode).encode())
+        asked.unlink()
+    time.sleep(0.05)
+"""
+    write(shop.folder, {"poll.py": program})
+    declare(shop, '[tool.yr.services.poll]\ncommand = "python poll.py"\nno-port = true\nmin = 1\n')
+    shop.yr("deploy", ".")
+    for key in "before", "after":
+        ask = f"import yr; yr.init(); open('new', 'w').write('{key}'); __import__('os').rename('new', 'asked')"
+        assert shop.yr("apps", "run", "python", "-c", f"{ask}; print(bytes(yr.kv_read('{key}', 90)))") == "b'live'\n"
+        shop.node.crash()
+        until(lambda: shop.begin("apps", "run", "true").wait() == 0)
+    declare(shop)
+    shop.yr("deploy", ".")
+
+
 def test_a_terminal_has_its_size_hides_passwords_and_passes_ctrl_c(shop):
     shop.yr("deploy", ".")
     program = """import getpass, os, time

@@ -481,7 +481,7 @@ type Welcome struct {
 	KeyPromises     bool                   `protobuf:"varint,22,opt,name=key_promises,json=keyPromises,proto3" json:"key_promises,omitempty"`        // it knows the write modes 5 to 7, accept_loss, KeyUpdate.caller and KeyAnswer.version
 	Tenant          string                 `protobuf:"bytes,23,opt,name=tenant,proto3" json:"tenant,omitempty"`                                      // to which the session is bound; its HTTP requests then carry its token. Empty: to none
 	ActorCalls      bool                   `protobuf:"varint,24,opt,name=actor_calls,json=actorCalls,proto3" json:"actor_calls,omitempty"`           // this session may send ACTOR_CALL
-	Inherited       *Hello                 `protobuf:"bytes,25,opt,name=inherited,proto3" json:"inherited,omitempty"`                                // env_vars, runtime_env and interpreter with those of Hello.started_by; a resuming HELLO has them
+	Inherited       *Hello                 `protobuf:"bytes,26,opt,name=inherited,proto3" json:"inherited,omitempty"`                                // env_vars, runtime_env and interpreter with those of Hello.started_by; a resuming HELLO has them
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -6718,7 +6718,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06tenant\x18\x17 \x01(\tR\x06tenant\x12\x1f\n" +
 	"\vactor_calls\x18\x18 \x01(\bR\n" +
 	"actorCalls\x12,\n" +
-	"\tinherited\x18\x19 \x01(\v2\x0e.yr.wire.HelloR\tinherited\x12\x16\n" +
+	"\tinherited\x18\x1a \x01(\v2\x0e.yr.wire.HelloR\tinherited\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +

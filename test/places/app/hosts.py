@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import multiprocessing
 import os
 import sys
 from multiprocessing.pool import ThreadPool
@@ -50,6 +51,24 @@ def visit_in_step(place: str, name: str) -> Outcomes:
 @yr.task(retries=0)
 def in_step(place: str, name: str) -> Outcomes:
     return visit_in_step(place, name)
+
+
+@yr.step
+def identify_in_step() -> list[Any]:
+    def identity() -> list[str]:
+        return [yr.tasks.current().id, yr.tasks.step_key()]  # type: ignore[union-attr]
+
+    receiver, sender = multiprocessing.Pipe()
+    child = multiprocessing.get_context("fork").Process(target=lambda: sender.send(identity()))
+    child.start()
+    sender.close()
+    child.join()
+    return [identity(), receiver.recv()]
+
+
+@yr.task(retries=0)
+def identify() -> list[Any]:
+    return identify_in_step()
 
 
 class Visitor(actors.Actor[dict]):  # type: ignore[type-arg]

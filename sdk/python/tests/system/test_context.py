@@ -131,3 +131,18 @@ except TimeoutError:
     print(waiting.get().decode())
 """
     assert cluster.run(sys.executable, "-c", source) == "arrived\n"
+
+
+def test_under_gevent_a_forked_child_does_not_keep_the_lock_of_its_dead_parent(cluster: Any) -> None:
+    key = uuid.uuid4().hex
+    source = f"""
+from gevent import monkey; monkey.patch_all()
+import os
+from yr.datasystem import KVClient
+client = KVClient(); client.init()
+lock = client.lock("{key}", ttl_second=3)
+if os.fork():
+    os._exit(0)
+print(client.lock("{key}", timeout=60).held())
+"""
+    assert cluster.run(sys.executable, "-c", source) == "True\n"

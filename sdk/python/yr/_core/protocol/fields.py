@@ -24,7 +24,7 @@ WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"
     9: ("inline_result_max", "u"), 10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"),
     13: ("assignment", "y"), 14: ("store_capacity", "u"), 15: ("prefix", "s"), 16: ("checks_keys", "b"),
     17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 21: ("edition", "s"),
-    22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 25: ("inherited", HELLO),
+    22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 26: ("inherited", HELLO),
     120: ("limits", "b"), 121: ("knows_images", "b"), 155: ("second_holders", "b"), 160: ("extended_calls", "b"),
     170: ("call_control", "b"), 190: ("counts_handles", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}

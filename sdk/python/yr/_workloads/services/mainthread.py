@@ -99,6 +99,8 @@ class MainThread:
 
 
 def _run_forever(loop: asyncio.AbstractEventLoop) -> None:
+    timer: asyncio.TimerHandle
+
     def wake() -> None:
         nonlocal timer
         timer = loop.call_later(_SIGNAL_DELAY, wake)
