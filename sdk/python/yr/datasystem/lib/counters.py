@@ -81,7 +81,7 @@ def _apply_once(connection: Connection, key: str, fields: dict[str, Any], result
     if "caller" not in fields:
         raise OutcomeUnknownError(f"{cause}; the outcome is unknown, so read {key!r} before you repeat the call")
     unanswered = _Unanswered(connection, fields, result, began, cause)
-    if not _edition.has(_edition.Rule.DURABLE_UPDATES):
+    if not connection.options.edition.has(_edition.Rule.DURABLE_UPDATES):
         raise unanswered.error()
     return unanswered.repeat(began[0])
 
