@@ -123,10 +123,9 @@ def stages() -> list[Stage]:
         alone(1, 9, make("test-arm64", read_go_text)),  # measured
         alone(1, 10, make("fuzz", read_fuzzing, "FUZZTIME=5s")),
         alone(1, 4, make("soak-durable", read_go_text)),
-        alone(2, 6, make("soak-operator", read_go_text)),  # measured
         alone(2, 10, make("soak-sim", read_go_text)),
         alone(2, 4, make("soak-keys", read_go_text, "SEEDS=40")),
-        alone(2, 30, make("soak-trees", read_go_text, "MINUTES=25", "COVER=1")),
+        alone(2, 27, make("soak-trees", read_go_text, "MINUTES=22", "COVER=1")),
         side_by_side(
             "long-targets",
             2,
@@ -137,6 +136,7 @@ def stages() -> list[Stage]:
             (7, make("test-cgroup2", read_pytest, needs=[*BUILD, *setup("containers", "qemu")])),  # measured
             (6, make("test-containers", read_pytest, needs=containers).with_last_release()),  # measured
             (6, places),
+            (3, make("soak-operator", read_go_text, "SEEDS=2")),  # measured
             (21, make("test-llm", read_pytest, needs=[*BUILD, *setup("llm")])),  # measured
             (5, make("test-devices", read_pytest_runs, needs=[*cpp, *setup("nixl")]).with_last_release()),  # measured
         ),

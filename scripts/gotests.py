@@ -32,7 +32,8 @@ def go(*arguments: str) -> str:
 @functools.cache
 def packages() -> list[str]:
     """Returns the directories of all packages that have tests."""
-    listed = go("list", "-e", "-find", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}", "./...")
+    with_tests = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
+    listed = go("list", "-e", "-find", *VARIANTS["long"], "-f", with_tests, "./...")
     return [package.removeprefix("yr/") for package in listed.split() if not package.startswith("yr/build/")]
 
 
