@@ -145,7 +145,7 @@ class Host:
 
 def _fails_only_its_call(error: BaseException) -> bool:
     """Return whether a method's exception is its result. A simulator lets Ctrl-C and its own stops through."""
-    if _node.is_host or isinstance(error, (Exception, SystemExit)):
+    if context.hosts_actors or isinstance(error, (Exception, SystemExit)):
         return True
     import asyncio  # it takes time to import
 
