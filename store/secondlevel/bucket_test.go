@@ -2,6 +2,7 @@ package secondlevel
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -74,9 +75,10 @@ func TestABucketWithObjectLockGetsChecksums(t *testing.T) {
 		return http.StatusBadRequest
 	}
 	l := openBucket(t, server)
-	for name, value := range map[string]string{"small": "v", "in parts": strings.Repeat("v", 17<<20)} {
-		put(t, l, key(name), 1, value)
-		reads(t, l, key(name), 1, value)
+	for _, size := range []int{1, 17 << 20} { // the second value goes in parts
+		name, value := key(strconv.Itoa(size)), strings.Repeat("v", size)
+		put(t, l, name, 1, value)
+		reads(t, l, name, 1, value)
 	}
 	require.Equal(t, 1, refused, "the first refusal is remembered")
 }

@@ -1,4 +1,5 @@
-// Saved state: hidden keys that are written through to the records, laid out as in sdk/python/yr/_core/services/durable.py.
+// Saved state: hidden keys that are written through to the records, laid out as in
+// sdk/python/yr/_core/services/durable.py.
 //
 // A state has a head, which is replaced in one write. A larger state is stored in pieces, nested in one of two holders.
 // A new state takes the other holder, so the old state stays complete until the head changes.
