@@ -221,6 +221,15 @@ def test_the_node_renews_the_lock_of_a_busy_holder(client, name, holder_of):
     assert client.exist([key]) == [False]
 
 
+@pytest.mark.known_fault("restart-ends-busy-holders-lock", raises=AssertionError)
+def test_a_restarted_daemon_renews_the_lock_of_a_busy_holder(cluster, client, name, holder_of):
+    holder = holder_of(key := name())
+    assert holder.ask("block") == "blocked"
+    cluster.crash()
+    with contextlib.suppress(LockTimeoutError), client.lock(key, timeout=6):
+        raise AssertionError("another process has got the lock")
+
+
 def test_a_restarted_daemon_is_told_of_a_lock_before_its_next_renewal(cluster, client, name):
     with client.lock(key := name(), ttl_second=1000):
         client.expire([key], 500)

@@ -331,6 +331,7 @@ def _spawn(work: Callable[[], object]) -> None:
 
 def _after_fork_in_child() -> None:
     global _watcher
+    _watcher.claims.clear()  # under gevent, the parent's threads go on in the child, and would renew these locks
     _watcher = _Watcher()
 
 
