@@ -94,10 +94,14 @@ func (c *client) resume() {
 	}
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())
+	targets := slices.Concat(stores, []string{secret})
+	if siteMegabytes > 0 {
+		targets = []string{files}
+	}
 	for name, t := range c.life.tenants {
 		c.writers.Go(func() {
 			for ticks := time.Tick(writeInterval); ctx.Err() == nil; <-ticks {
-				c.write(name, t, append(stores, secret)[rand.IntN(len(stores)+1)]) //nolint:gosec,gocritic // no secret
+				c.write(name, t, targets[rand.IntN(len(targets))]) //nolint:gosec // no secret
 			}
 		})
 	}

@@ -27,6 +27,9 @@ import (
 
 const proceduresPerLife = 7
 
+// siteMegabytes is the size of a site whose moves are measured. Drains then take its node, and clients write only files.
+var siteMegabytes, _ = strconv.Atoi(os.Getenv("YR_SITE_MB"))
+
 func TestMain(m *testing.M) {
 	lab.Enter()
 	m.Run()
@@ -81,7 +84,7 @@ func (l *life) found(binary string) {
 	l.checkAll()
 }
 
-// addTenant gives a tenant one of every kind of stored thing. YR_SITE_MB is the size of its site's folder.
+// addTenant gives a tenant one of every kind of stored thing.
 func (l *life) addTenant(name string) {
 	m := l.running()[0]
 	t := tenant{password: fmt.Sprint(name, l.rand.Int()), stores: map[string]contents{}}
@@ -95,8 +98,8 @@ func (l *life) addTenant(name string) {
 		t.stores[store] = contents{map[int]string{}, map[int]bool{}}
 		require.NoError(l.t, l.client.write(name, t, store))
 	}
-	if megabytes, _ := strconv.Atoi(os.Getenv("YR_SITE_MB")); megabytes > 0 && name == "shop" {
-		_, err := l.client.request(name, t, harness.JSON{"store": "ballast", "write": megabytes})
+	if siteMegabytes > 0 && name == "shop" {
+		_, err := l.client.request(name, t, harness.JSON{"store": "ballast", "write": siteMegabytes})
 		require.NoError(l.t, err)
 	}
 	l.tenants[name] = t

@@ -113,6 +113,9 @@ func (l *life) checkEmpty(m *machine) {
 
 func (l *life) drain() {
 	m := pick(l, l.running())
+	if siteMegabytes > 0 {
+		m = l.having(func(m *machine) bool { return m.isRunning && m.node() == l.siteNode("shop") })[0]
+	}
 	l.roles["m1"], l.roles["m2"] = m, pick(l, l.running())
 	l.follow(l.block("upgrading.md", "Upgrade a cluster", 0)[0])
 	l.checkEmpty(m)
