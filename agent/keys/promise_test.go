@@ -144,6 +144,8 @@ func TestReadersSeeTheWritesOfAWriterInOrder(t *testing.T) {
 	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 3)
 		stop, reads := false, 0
+		failed := map[string]bool{}  // the values whose writes have reported an error, and so need not be read
+		stale := map[string]string{} // what the writer of a value has read instead
 		var write func(m *member, life uint64, n int)
 		write = func(m *member, life uint64, n int) {
 			if stop || m.life != life {
@@ -151,10 +153,11 @@ func TestReadersSeeTheWritesOfAWriterInOrder(t *testing.T) {
 			}
 			value := fmt.Sprintf("%06d", n)
 			m.act(life, func() {
-				m.Set(&keys.Set{Writes: []keys.Write{{Key: []byte("k"), Binding: keys.Binding{Value: []byte(value)}}}}, func([]keys.Outcome, error) {})
+				set := &keys.Set{Writes: []keys.Write{{Key: []byte("k"), Binding: keys.Binding{Value: []byte(value)}}}}
+				m.Set(set, func(_ []keys.Outcome, err error) { failed[value] = err != nil })
 				m.Get(&keys.Get{Keys: list("k")}, func(f []keys.Found) { // asked behind it, without waiting
 					if f[0].Code == yr.OK && string(f[0].Value) < value {
-						t.Errorf("the writer of %s reads %s", value, f[0].Value)
+						stale[value] = string(f[0].Value)
 					}
 				})
 			})
@@ -162,7 +165,7 @@ func TestReadersSeeTheWritesOfAWriterInOrder(t *testing.T) {
 				m.act(life, func() {
 					m.Get(&keys.Get{Keys: list("k")}, func(f []keys.Found) {
 						if f[0].Code == yr.OK && string(f[0].Value) < value {
-							t.Errorf("the writer of %s reads %s a moment later", value, f[0].Value)
+							stale[value] = string(f[0].Value) + " a moment later"
 						}
 					})
 				})
@@ -201,6 +204,11 @@ func TestReadersSeeTheWritesOfAWriterInOrder(t *testing.T) {
 		}
 		stop = true
 		t.Logf("%d reads", reads)
+		for value, read := range stale {
+			if !failed[value] {
+				t.Errorf("the writer of %s reads %s", value, read)
+			}
+		}
 	})
 }
 
