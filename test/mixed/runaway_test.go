@@ -7,6 +7,7 @@ package mixed
 import (
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -31,16 +32,20 @@ func (s *soak) memoryMB() int {
 }
 
 // runAway fills one node after another until done. Faults may end a program in any way, but some must reach the share.
+// It leaves out the nodes that still run the last release, because a stream can hang on a full node of 0.5.0.
 func (s *soak) runAway(done *atomic.Bool) {
 	random, refusals := rand.New(rand.NewPCG(s.seed, 4)), 0
 	source := filepath.Join(harness.Root(), "test", "mixed", "programs", "runaway.py")
+	current := harness.Binary(s.t)
+	runsLastRelease := func(n *harness.Node) bool { return n.Binary != current }
 	for ; !done.Load(); time.Sleep(time.Second) {
 		s.mu.Lock()
-		if len(s.usable) == 0 {
+		upgraded := slices.DeleteFunc(slices.Clone(s.usable), runsLastRelease)
+		if len(upgraded) == 0 {
 			s.mu.Unlock()
 			continue
 		}
-		n := s.usable[random.IntN(len(s.usable))]
+		n := upgraded[random.IntN(len(upgraded))]
 		program := n.Command("env", "YR_AGENT_SOCKET="+n.Session.Socket, harness.Python(s.t), source, s.runawayToken)
 		s.mu.Unlock()
 		out := program.WaitFor(hang).Out
