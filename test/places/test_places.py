@@ -186,16 +186,22 @@ def check(name: str, outcomes: list[dict[str, Any]], right: dict[str, Any], erro
 
 
 def cells() -> list[Any]:
-    """Return all cells. Those that are not long have each place and each host, and the cells that have failed."""
+    """Return the cells of one Python. Those that are not long have each place and each host, or have failed."""
     draw = random.Random(int(os.environ.get("SEED") or 1))
     hosts, places = draw.sample(HOSTS, len(HOSTS)), draw.sample(list(PLACES), len(PLACES))
-    drawn = {(PYTHONS[0], hosts[turn % len(hosts)], place) for turn, place in enumerate(places)}
-    drawn |= {(PYTHONS[0], *cell) for cell in FAILED_ONCE}
-    every = [(python, host, place) for python in PYTHONS for host in HOSTS for place in PLACES]
+    drawn = {(hosts[turn % len(hosts)], place) for turn, place in enumerate(places)} | set(FAILED_ONCE)
+    every = [(host, place) for host in HOSTS for place in PLACES]
     return [pytest.param(*cell, marks=() if cell in drawn else pytest.mark.long) for cell in every]
 
 
-@pytest.mark.parametrize(("cluster", "host", "place"), cells(), indirect=["cluster"], scope="module")
+# The cluster has its own parameter, so that pytest runs all cells of one Python on one cluster.
+ON_EACH_PYTHON = pytest.mark.parametrize(
+    "cluster", [PYTHONS[0], pytest.param(PYTHONS[1], marks=pytest.mark.long)], indirect=True
+)
+
+
+@pytest.mark.parametrize(("host", "place"), cells())
+@ON_EACH_PYTHON
 def test_a_cell(cluster: Cluster, host: str, place: str) -> None:
     name = uuid.uuid4().hex
     outcomes = cluster.visit(host, place, name)
@@ -207,7 +213,7 @@ def test_a_cell(cluster: Cluster, host: str, place: str) -> None:
 
 
 @pytest.mark.parametrize("service", ["gunicorn", "preloaded"])
-@pytest.mark.parametrize("cluster", [PYTHONS[0], pytest.param(PYTHONS[1], marks=pytest.mark.long)], indirect=True)
+@ON_EACH_PYTHON
 def test_gunicorn_with_gevent(cluster: Cluster, service: str) -> None:
     name = uuid.uuid4().hex
     with ThreadPoolExecutor(6) as visitors:
