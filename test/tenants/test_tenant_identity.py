@@ -133,3 +133,21 @@ def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(tmp_path):
             finally:
                 os.kill(daemon, signal.SIGCONT)
             until(lambda: reader(f"read({id!r})") == ["order"], 60)
+
+
+@pytest.mark.long
+@pytest.mark.known_fault("tenant-does-not-wait-for-node", raises=pytest.fail.Exception)
+def test_a_read_waits_for_a_silent_node_until_its_own_timeout(tmp_path):
+    with two_nodes(tmp_path) as nodes:
+        shop = Team("shop", nodes["first"])
+        with shop.python("console.py", node=nodes["second"]) as maker, shop.python("console.py") as reader:
+            [id] = maker("(kept := yr.put('order')).id")
+            assert reader("1") == [1]  # it has connected
+            daemon = pause(nodes["second"].daemon())
+            try:
+                error = reader(f"yr.get(ObjectRef({id!r}), 25)")
+            finally:
+                os.kill(daemon, signal.SIGCONT)
+            if "421002" in error:
+                pytest.fail(error)
+            assert "timeout" in error.lower()
