@@ -121,7 +121,9 @@ def test_the_copy_of_an_object_keeps_its_tenant_when_its_node_is_lost(tmp_path):
                     pytest.fail("another tenant reads the object")
 
 
-def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(tmp_path):
+@pytest.fixture
+def silent_node(tmp_path):
+    """Yield a tenant's connected console, the ID of an object on another node, and that node's paused daemon."""
     with two_nodes(tmp_path) as nodes:
         shop = Team("shop", nodes["first"])
         with shop.python("console.py", node=nodes["second"]) as maker, shop.python("console.py") as reader:
@@ -129,25 +131,23 @@ def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(tmp_path):
             assert reader("1") == [1]  # it has connected
             daemon = pause(nodes["second"].daemon())
             try:
-                assert "is not known whether" in reader(f"read({id!r})")
+                yield reader, id, daemon
             finally:
                 os.kill(daemon, signal.SIGCONT)
-            until(lambda: reader(f"read({id!r})") == ["order"], 60)
+
+
+def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(silent_node):
+    reader, id, daemon = silent_node
+    assert "is not known whether" in reader(f"read({id!r})")
+    os.kill(daemon, signal.SIGCONT)
+    until(lambda: reader(f"read({id!r})") == ["order"], 60)
 
 
 @pytest.mark.long
 @pytest.mark.known_fault("tenant-does-not-wait-for-node", raises=pytest.fail.Exception)
-def test_a_read_waits_for_a_silent_node_until_its_own_timeout(tmp_path):
-    with two_nodes(tmp_path) as nodes:
-        shop = Team("shop", nodes["first"])
-        with shop.python("console.py", node=nodes["second"]) as maker, shop.python("console.py") as reader:
-            [id] = maker("(kept := yr.put('order')).id")
-            assert reader("1") == [1]  # it has connected
-            daemon = pause(nodes["second"].daemon())
-            try:
-                error = reader(f"yr.get(ObjectRef({id!r}), 25)")
-            finally:
-                os.kill(daemon, signal.SIGCONT)
-            if "421002" in error:
-                pytest.fail(error)
-            assert "timeout" in error.lower()
+def test_a_read_waits_for_a_silent_node_until_its_own_timeout(silent_node):
+    reader, id, _ = silent_node
+    error = reader(f"yr.get(ObjectRef({id!r}), 25)")
+    if "421002" in error:
+        pytest.fail(error)
+    assert "timeout" in error.lower()
