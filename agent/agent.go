@@ -22,6 +22,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
+	"yr/agent/access"
 	"yr/agent/data"
 	"yr/agent/devices"
 	"yr/agent/fetch"
@@ -156,7 +157,7 @@ type Agent struct {
 	router   *route.Router
 	launched *tenantLauncher
 	sessions sessionFiles
-	prefixes *prefixes
+	owners   *access.Owners
 	lines    *line.Lines // of drivers on other machines
 	started  time.Time
 	end      context.CancelFunc // of what Open began in the background; nil: nothing
@@ -205,15 +206,14 @@ func New(opt Options) *Agent {
 		registered = opt.Functions
 	}
 	a.drainBegun = make(chan struct{}, 1)
-	a.prefixes = &prefixes{tag: tag, log: opt.Log, records: opt.Records, strict: opt.IsolateTenants}
-	a.prefixes.others, _ = cluster.(*others)
-	a.prefixes.inUse = func() map[yr.Prefix]bool { return a.router.PrefixesInUse() }
+	remote, _ := cluster.(*others)
+	a.owners = a.newOwners(tag, remote)
 	var requireRelease func(feature, release string) error
 	if opt.Client != nil {
 		requireRelease = opt.Client.Require
 	}
 	a.router = route.New(route.Options{
-		Prefixes: a.prefixes, IsolateTenants: opt.IsolateTenants,
+		Owners: a.owners, IsolateTenants: opt.IsolateTenants,
 		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer, Quotas: opt.Quotas,
 		RequireRelease: requireRelease, OnOldRule: opt.OnOldRule,
 		Keeper:  kept,
@@ -238,7 +238,7 @@ func (a *Agent) Open(ctx context.Context) error {
 	if err := a.sessions.open(a.opt.RunDir); err != nil {
 		return err
 	}
-	a.prefixes.load(a.opt.RunDir)
+	a.owners.Load(a.opt.RunDir)
 	survivors := a.opt.Launcher.Survivors()
 	if a.opt.Restarted {
 		a.router.Recover(survivors, a.sessions.alive(), a.sessions.nodes()) // first, so that it misses no exit

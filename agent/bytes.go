@@ -116,7 +116,7 @@ func (a *Agent) Source(request []byte) (f *os.File, offset, length int64, releas
 		return a.sourceOfCopy(id)
 	}
 	if tenant, ok := strings.CutPrefix(how, askTenant); ok {
-		return nil, 0, 0, nil, cmp.Or[error](a.prefixes.checkHere(id, yr.Tenant(tenant)), peer.Referral{Node: a.opt.Node})
+		return nil, 0, 0, nil, cmp.Or[error](a.owners.Respond(id, yr.Tenant(tenant)), peer.Referral{Node: a.opt.Node})
 	}
 	reader, mayRefer := strings.CutPrefix(how, askOrRefer)
 	if how != "" && !mayRefer {

@@ -17,25 +17,11 @@ const HistoryAge = 30 * 24 * time.Hour
 // ForgetEnded forgets the calls, instances, workers and sessions that had already ended at the previous call.
 func (a *Agent) ForgetEnded() {
 	a.router.ForgetEnded()
-	a.prefixes.forgetEnded()
+	a.owners.ForgetEnded()
 	a.launched.forgetEnded(func(worker yr.ID) bool {
 		_, err := os.Lstat(filepath.Join(a.opt.LogDir, "runtime-"+worker.String()+".out"))
 		return os.IsNotExist(err)
 	})
-}
-
-func (p *prefixes) forgetEnded() {
-	used := p.inUse()
-	if used == nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.keepOnly(func(_ int, prefix yr.Prefix) bool { return used[prefix] || !p.ended[prefix] })
-	p.ended = map[yr.Prefix]bool{}
-	for _, prefix := range p.order {
-		p.ended[prefix] = !used[prefix]
-	}
 }
 
 // forgetEnded counts a worker as ended once its log is gone.

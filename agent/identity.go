@@ -7,7 +7,7 @@ import (
 	"context"
 	"net"
 
-	"yr/agent/route"
+	"yr/agent/access"
 	"yr/agent/session"
 	"yr/pkg/tokens"
 	"yr/pkg/wire/wirepb"
@@ -89,30 +89,30 @@ func (a *Agent) takesAmbientToken(h *wirepb.Hello) bool {
 		return false
 	}
 	prefix, _ := yr.ParsePrefix(h.GetPrefix()) // Join checks it
-	return h.GetResumeToken() == "" || yr.CodeOf(a.prefixes.checkHere(prefix.ID(0), tokens.TenantOf(token))) != yr.Unauthorized
+	return h.GetResumeToken() == "" || yr.CodeOf(a.owners.Respond(prefix.ID(0), tokens.TenantOf(token))) != yr.Unauthorized
 }
 
 func checkGrant(h *wirepb.Hello, grant *tokens.Grant) error {
-	named := cmp.Or(yr.Tenant(h.GetTenant()), grant.Tenant)
-	if u, err := yr.ParseURN(h.GetFunction()); err == nil && named == grant.Tenant && !route.IsDefaultFunction(u) {
-		named = u.Tenant
-	}
-	switch {
-	case grant.Role != tokens.Developer:
+	if grant.Role != tokens.Developer {
 		return yr.E("hello", yr.Unauthorized, "a session can run code, so it needs a token with the role developer; this one has the role %s", grant.Role)
-	case named != grant.Tenant:
-		return yr.E("hello", yr.Unauthorized, "the token is for tenant %s, not for %.140q; leave the tenant out, or use a token of that tenant", grant.Tenant, named)
 	}
-	return nil
+	caller := access.Caller{Tenant: grant.Tenant, IsToken: true}
+	if err := caller.MayRun(h.GetFunction()); yr.CodeOf(err) == yr.Unauthorized { // Join reports a malformed URN
+		return err
+	}
+	return caller.MayName(yr.Tenant(h.GetTenant()))
 }
 
 // checkNamedTenant refuses a HELLO from a worker's socket that names another tenant.
 func checkNamedTenant(h *wirepb.Hello, own yr.Tenant) error {
-	// SDKs send the default when the user names none.
-	if named := yr.Tenant(h.GetTenant()); named != "" && named != yr.DefaultTenant && named != own {
-		return yr.E("hello", yr.Unauthorized, "this worker is bound to tenant %s, not to %.140q; leave the tenant out", own, named)
+	caller, named := access.Caller{Tenant: own}, yr.Tenant(h.GetTenant())
+	if named == yr.DefaultTenant { // SDKs send the default when the user names none
+		named = ""
 	}
-	return route.CheckFunction(h.GetFunction(), own)
+	if err := caller.MayName(named); err != nil {
+		return err
+	}
+	return caller.MayRun(h.GetFunction())
 }
 
 // whenEnded calls end if the identity is revoked or suspended, until stop is called.

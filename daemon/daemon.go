@@ -409,7 +409,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Source: gatewaySource{d.agent, d}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Ring: d.keyring.Ring, Credentials: d.gatewayCredentials(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
-		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent, Edition: &d.edition, Settings: d.settings,
+		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent, IDs: d.agent.Owners(), Edition: &d.edition, Settings: d.settings,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,
 		HasPython: func(ctx context.Context, version string) bool {
 			return launcher.Match(ctx, yr.DefaultTenant, "python", "", version) != "python"+version

@@ -25,6 +25,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"yr/agent/access"
 	"yr/gateway/api"
 	applicationsapi "yr/gateway/applications"
 	"yr/gateway/fanout"
@@ -106,6 +107,8 @@ type Options struct {
 	Tokens *tokens.Store
 	Audit  *audit.Log
 	Owners TenantResolver
+	// IDs decides which IDs a tenant may use. It may be nil.
+	IDs *access.Owners
 
 	Token     string // of the cluster; may be empty only with Insecure
 	TokenFile string // where a person finds it, for the message of 401
@@ -219,6 +222,9 @@ func (g *Gateway) Open(context.Context) error {
 	g.fan = fanout.New(fanout.Options{
 		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
 	})
+	if o.IDs == nil {
+		g.options.IDs = access.New(access.Options{})
+	}
 	g.requests = g.options.Shares.Meter(quota.Requests, share.Fixed(descriptors.AtMostHalf(maxConnections)))
 	g.frontend = frontend.New(life, frontend.Options{
 		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Client: g.clients.ForTenant, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,

@@ -189,7 +189,7 @@ func serviceRows() []rule {
 		InstanceID string `json:"instanceID"`
 	}
 	byFunction := byBody(func(_ *Gateway, r tenantRequest, b reservation) error { return r.ownsFunction(b.FuncName) })
-	byInstance := byBody(func(g *Gateway, r tenantRequest, b kill) error { return g.checkOwner(r, "ID", b.InstanceID) })
+	byInstance := byBody(func(g *Gateway, r tenantRequest, b kill) error { return g.checkWork(r, "ID", b.InstanceID) })
 	const session, contexts = functionsPath + "/{urn}/sessions/{id}", functionsPath + "/{urn}/session-contexts"
 	managing := []rule{
 		row("GET "+frontend.CapabilitiesPath, everybody, shared, "What the cluster offers to drivers.").returns(object{}),
@@ -257,7 +257,7 @@ type callError struct {
 
 func jobRows() []rule {
 	const adapter, one = "/api/adapter/api/jobs/", "/api/packages/{protocol}/{name}"
-	byTenant := byBody(func(_ *Gateway, r tenantRequest, s yr.Submission) error { return sameTenant(r.tenant, s.Tenant) })
+	byTenant := byBody(func(_ *Gateway, r tenantRequest, s yr.Submission) error { return r.mayName(s.Tenant) })
 	foreign := func(patterns string, who audience, summary string) rule {
 		r := row(patterns, who, filtered, summary+" For the job clients of Ray and openYuanrong.").returns(openapi.Any)
 		r.Failure = openapi.Any // mostly a JSON string
@@ -364,7 +364,7 @@ func sandboxRows() []rule {
 		if contained.IsID(r.wildcard()) { // a name within the tenant
 			return nil
 		}
-		return g.checkOwner(r, "ID", r.wildcard())
+		return g.checkWork(r, "ID", r.wildcard())
 	}}
 	var passedOn []rule
 	for _, pattern := range sandboxes.GuestPatterns {

@@ -13,7 +13,7 @@ func applicationRows() []rule {
 	const one = httpapi.ApplicationsPath + "/{name}"
 	byCommand := scope{byID.name, func(g *Gateway, r tenantRequest) error {
 		r.pattern = strings.Replace(r.pattern, "{name}", "name", 1) // so that the command's ID is the first wildcard
-		return g.checkOwner(r, "ID", r.wildcard())
+		return g.checkWork(r, "ID", r.wildcard())
 	}}
 	return []rule{
 		row("GET "+applicationsapi.ProblemsPath, admin, clusterWide, "Why services on this node are degraded, by URN.").

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"yr/agent/access"
 	"yr/gateway/frontend"
 	"yr/gateway/httpapi"
 	"yr/pkg/tokens"
@@ -112,9 +112,9 @@ func (g *Gateway) authorize(r *http.Request, rule *rule, grant *tokens.Grant) er
 	if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
 		return yr.E("request", yr.ParamInvalid, "the query has more than %d parameters; send fewer", maxParameters)
 	}
-	query := r.URL.Query()
+	request, query := tenantRequest{r, rule.pattern, grant.Tenant}, r.URL.Query()
 	for _, named := range slices.Concat(r.Header[tenantHeader], query[tenantParameters[0]], query[tenantParameters[1]]) {
-		if err := sameTenant(grant.Tenant, yr.Tenant(named)); err != nil {
+		if err := request.mayName(yr.Tenant(named)); err != nil {
 			return err
 		}
 	}
@@ -128,14 +128,7 @@ func (g *Gateway) authorize(r *http.Request, rule *rule, grant *tokens.Grant) er
 	if rule.scope.check == nil {
 		return nil
 	}
-	return rule.scope.check(g, tenantRequest{r, rule.pattern, grant.Tenant})
-}
-
-func sameTenant(own, named yr.Tenant) error {
-	if named == "" || named == own {
-		return nil
-	}
-	return httpapi.Forbidden("the token is for tenant %s, and the request names tenant %.140q; leave the tenant out, or use a token of that tenant", own, named)
+	return rule.scope.check(g, request)
 }
 
 // A scope says how a route is confined to one tenant, beyond the header and the query, which authorize sets for every route.
@@ -154,7 +147,7 @@ var (
 	// byID: the first wildcard is the ID or the name of something that runs, or has run.
 	byID = scope{"id", (*Gateway).checkID}
 	// byJob: the first wildcard is a driver's job.
-	byJob = scope{"job", func(g *Gateway, r tenantRequest) error { return g.checkOwner(r, "job", r.wildcard()) }}
+	byJob = scope{"job", func(g *Gateway, r tenantRequest) error { return g.checkWork(r, "job", r.wildcard()) }}
 	// byRequest: the path ends with the ID of an asynchronous call.
 	byRequest = scope{"request", (*Gateway).checkResult}
 )
@@ -196,13 +189,21 @@ func (r tenantRequest) wildcard() string {
 	return value
 }
 
+func (r tenantRequest) caller() access.Caller { return access.Caller{Tenant: r.tenant, IsToken: true} }
+
+func (r tenantRequest) mayName(named yr.Tenant) error {
+	return httpapi.AsForbidden(r.caller().MayName(named))
+}
+
 // ownsFunction rejects the name of another tenant's function. A plain name belongs to the token's tenant.
 func (r tenantRequest) ownsFunction(name string) error {
-	if u, err := yr.ParseURN(name); err == nil {
-		return sameTenant(r.tenant, cmp.Or(u.Tenant, yr.DefaultTenant))
+	u, err := yr.ParseURN(name)
+	if err != nil {
+		tenant, _, isPath := strings.Cut(name, "/") // TENANT/SERVICE/FUNCTION
+		if !isPath {
+			return nil
+		}
+		u = yr.URN{Tenant: yr.Tenant(tenant)}
 	}
-	if strings.Contains(name, "/") { // TENANT/SERVICE/FUNCTION
-		return sameTenant(r.tenant, cmp.Or(yr.Tenant(name[:strings.Index(name, "/")]), yr.DefaultTenant))
-	}
-	return nil
+	return httpapi.AsForbidden(r.caller().MayManage(u))
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"path"
@@ -19,7 +20,7 @@ import (
 	"yr/workloads/services"
 )
 
-// Looks up the tenant of IDs, jobs and asynchronous calls, which do not contain it.
+// Looks up the tenant of workers, jobs and asynchronous calls, which no session has made. Package access decides.
 
 // TenantResolver looks up the tenants of a node's work. Its methods return "" for unknown IDs and jobs.
 type TenantResolver interface {
@@ -71,37 +72,35 @@ func (g *Gateway) lookupTenant(ctx context.Context, kind, id string) (found tena
 	return found, append(missed, unreachable...)
 }
 
-// checkOwner refuses an ID or a job that is not known to be the tenant's.
-func (g *Gateway) checkOwner(r tenantRequest, kind, id string) error {
-	found, unreachable := g.lookupTenant(r.Context(), kind, id)
-	if found.Tenant == "" && found.Worker != "" {
-		found, unreachable = g.lookupTenant(r.Context(), kind, found.Worker)
-	}
-	switch {
-	case found.Tenant == r.tenant:
-		return nil
-	case found.Tenant != "":
-		return httpapi.WrongTenant(r.tenant, kind, id)
-	case len(unreachable) > 0:
-		return yr.E("find the owner", yr.Communication, "%.80q was not found, and not every node answered (%s); try again", id, unreachable[0].Reason)
-	}
-	return yr.E("find the owner", yr.ObjectNotFound, "tenant %s has nothing called %.80q; `yr list instances` and `yr list calls` show what it has", r.tenant, id)
+// checkWork refuses an ID or a job that is not known to be the tenant's.
+func (g *Gateway) checkWork(r tenantRequest, kind, id string) error {
+	err := g.options.IDs.CheckWork(r.Context(), id, r.tenant, func(ctx context.Context) (yr.Tenant, error) {
+		found, unreachable := g.lookupTenant(ctx, kind, id)
+		if found.Tenant == "" && found.Worker != "" {
+			found, unreachable = g.lookupTenant(ctx, kind, found.Worker)
+		}
+		if len(unreachable) > 0 {
+			return found.Tenant, errors.New("not every node answered (" + unreachable[0].Reason + ")")
+		}
+		return found.Tenant, nil
+	})
+	return httpapi.AsForbidden(err)
 }
 
 // checkID checks the last segment of the path. Names are unique only within a tenant, so a name is replaced by its ID or URN.
 func (g *Gateway) checkID(r tenantRequest) error {
 	id := r.wildcard()
-	if u, err := yr.ParseURN(id); err == nil {
-		return sameTenant(r.tenant, cmp.Or(u.Tenant, yr.DefaultTenant))
+	if _, err := yr.ParseURN(id); err == nil {
+		return r.ownsFunction(id)
 	}
 	if _, err := yr.ParseID(id); err == nil {
-		if err := g.checkOwner(r, "ID", id); yr.CodeOf(err) != yr.ObjectNotFound { // else it may be a name that looks like an ID
+		if err := g.checkWork(r, "ID", id); yr.CodeOf(err) != yr.ObjectNotFound { // else it may be a name that looks like an ID
 			return err
 		}
 	}
 	own := g.resolveName(r.Context(), r.tenant, id)
 	if own == "" {
-		return g.checkOwner(r, "ID", id)
+		return g.checkWork(r, "ID", id)
 	}
 	dir := path.Dir(r.URL.EscapedPath()) + "/"
 	r.URL.Path, r.URL.RawPath = dir+own, dir+url.PathEscape(own)

@@ -18,6 +18,10 @@ func (c *Call) Submit() {
 }
 
 func (c *Call) submit() {
+	if c.withheld != notWithheld {
+		c.withheld, c.held = atSubmit, c.table.objects.HoldAll(c.deps)
+		return
+	}
 	remote := c.Target.Submit(c)
 	var failed *objects.Object
 	for i := range c.deps.Len() {

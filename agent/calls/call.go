@@ -128,6 +128,7 @@ type Call struct {
 	cancelled  bool // while it was at a worker or a peer, so it must not be delivered again
 	stateless  bool
 	consumer   bool
+	withheld   withholding
 	nvals      int32 // how many of deps are passed by value
 	missing    int32 // arguments that are not available
 	depth      int32 // of nesting in other calls

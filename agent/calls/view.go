@@ -65,6 +65,8 @@ func (c *Call) reason() string {
 		return "the node of its instance is being looked for"
 	case c.state == Running:
 		return c.runningReason()
+	case c.withheld != notWithheld:
+		return "it waits for the node that knows whether its arguments and its instance belong to its tenant"
 	case c.missing > 0:
 		if id, ok := c.pendingArgument(); ok {
 			return fmt.Sprintf("it waits for %d of its arguments, first %s", c.missing, id)

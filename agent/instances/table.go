@@ -112,7 +112,10 @@ func (t *Table) Existing(s *calls.Caller, id yr.ID) (*Instance, error) {
 }
 
 // Create adds an instance for a CREATE whose options are resolved. If invalid is not nil, it fails with that error.
-func (t *Table) Create(s *calls.Caller, id yr.ID, code *jobs.Code, m *wirepb.Create, invalid error) (*Instance, error) {
+// prepare may be nil. It gets the constructor's call before that is submitted.
+func (t *Table) Create(
+	s *calls.Caller, id yr.ID, code *jobs.Code, m *wirepb.Create, invalid error, prepare func(*calls.Call),
+) (*Instance, error) {
 	o := m.GetOptions()
 	m.CodeId, m.Name, m.Language = code.ID, cmp.Or(m.GetName(), code.Name), o.GetLanguage()
 	o.Namespace = cmp.Or(o.GetNamespace(), s.Job.Namespace)
@@ -127,6 +130,9 @@ func (t *Table) Create(s *calls.Caller, id yr.ID, code *jobs.Code, m *wirepb.Cre
 	if invalid != nil {
 		in.fail(yr.StateScheduleFailed, invalid)
 		return in, nil
+	}
+	if prepare != nil {
+		prepare(in.constructor)
 	}
 	in.prepareRecord(m)
 	in.begin()

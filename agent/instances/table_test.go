@@ -40,7 +40,7 @@ func newNode(t *testing.T) node {
 func (n node) create(p *ownertest.Process, o *wirepb.Options) (target calls.Target, id yr.ID) {
 	id = p.NewID()
 	n.Do(func() {
-		in, err := n.table.Create(p.Caller, id, &jobs.Code{}, &wirepb.Create{Name: "m.C", Options: o}, nil)
+		in, err := n.table.Create(p.Caller, id, &jobs.Code{}, &wirepb.Create{Name: "m.C", Options: o}, nil, nil)
 		require.NoError(n.t, err)
 		target = in.Target()
 	})
@@ -129,7 +129,7 @@ func TestTheLastEndedInstancesAreListedUntilTheyAreOld(t *testing.T) {
 		for range 1001 {
 			id, refusal := driver.NewID(), yr.E("create", yr.ParamInvalid, "planned")
 			n.Do(func() {
-				_, err := n.table.Create(driver.Caller, id, &jobs.Code{}, &wirepb.Create{Options: &wirepb.Options{}}, refusal)
+				_, err := n.table.Create(driver.Caller, id, &jobs.Code{}, &wirepb.Create{Options: &wirepb.Options{}}, refusal, nil)
 				require.NoError(t, err)
 			})
 			ids = append(ids, id)

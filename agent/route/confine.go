@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"crypto/subtle"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"yr/agent/access"
 	"yr/agent/launch"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -19,15 +19,6 @@ import (
 
 // signatureField is the number of WorkerAssignment.signature.
 const signatureField = 120
-
-// Prefixes knows the tenant of the session that has made an ID.
-type Prefixes interface {
-	Record(prefix yr.Prefix, tenant yr.Tenant)
-	// Check fails if the tenant may not use the ID. It may ask another node, so the caller must not hold the lock.
-	Check(id yr.ID, tenant yr.Tenant, isInstance bool) error
-	// Trim forgets old prefixes that are not in use, if there are many. The caller must not hold the lock.
-	Trim()
-}
 
 // PrefixesInUse returns the prefixes of this node's sessions, objects, instances and calls, or nil during recovery.
 func (r *Router) PrefixesInUse() map[yr.Prefix]bool {
@@ -71,7 +62,7 @@ func (r *Router) checkHello(p *Peer, h *wirepb.Hello) error {
 	}
 	if r.opt.IsolateTenants {
 		h.Worker.Running = slices.DeleteFunc(h.Worker.Running, func(id []byte) bool {
-			return len(id) >= yr.IDLen && r.opt.Prefixes.Check(yr.ID(id), p.Tenant, false) != nil
+			return len(id) >= yr.IDLen && r.checkPatiently(access.Question{ID: yr.ID(id), Tenant: p.Tenant}) != nil
 		})
 	}
 	return nil
@@ -103,7 +94,7 @@ func (s *Session) confineOptions(o *wirepb.Options) error {
 	if o.GetAccount() != "" || o.GetPriority() > 0 {
 		return errConfined("code in a container or of a tenant cannot choose an account or an instance priority; leave them out")
 	}
-	if err := CheckFunction(o.GetFunction(), s.tenant); err != nil || s.confinement == nil {
+	if err := (access.Caller{Tenant: s.tenant}).MayRun(o.GetFunction()); err != nil || s.confinement == nil {
 		return err
 	}
 	env, err := launch.ParseRuntimeEnv(o.GetRuntimeEnv())
@@ -113,20 +104,5 @@ func (s *Session) confineOptions(o *wirepb.Options) error {
 	env.Image = cmp.Or(env.Image, s.confinement.PinnedImage())
 	env.Container, err = s.confinement.Container.ForChild(env.Container)
 	o.RuntimeEnv = env.String()
-	return err
-}
-
-// IsDefaultFunction reports whether a URN is the one that SDKs send when the user names no function.
-func IsDefaultFunction(u yr.URN) bool { return strings.HasPrefix(u.Name, "0-defaultservice-") }
-
-// CheckFunction fails if a URN names a function of another tenant, whose environment may hold secrets.
-func CheckFunction(urn string, tenant yr.Tenant) error {
-	if urn == "" {
-		return nil
-	}
-	u, err := yr.ParseURN(urn)
-	if err == nil && u.Tenant != tenant && (u.Tenant != yr.DefaultTenant || !IsDefaultFunction(u)) {
-		return errConfined("it is bound to tenant %s, and the function belongs to tenant %s", tenant, u.Tenant)
-	}
 	return err
 }

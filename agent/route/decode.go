@@ -24,7 +24,8 @@ type frame struct {
 	number  uint64 // the index of an item, a count of items, or a delivery
 	id      yr.ID
 	reason  uint8
-	refused *refusal // nil unless it uses IDs of another tenant
+
+	objections *objections // nil unless it has IDs that are not known to be its tenant's
 
 	relay         direction // if set, the other fields describe the frame inside a RELAY
 	worker, depth uint32
@@ -140,3 +141,5 @@ func (b *batch) decodeRelay(f *frame) (err error) {
 
 func (f *frame) isItem() bool   { return f.Type == wire.ResultType && f.Flags&wire.Item != 0 }
 func (f *frame) isResult() bool { return f.Type == wire.ResultType && f.Flags&wire.Item == 0 }
+
+func (f *frame) isAnnouncement() bool { return f.Type == wire.PutType && f.Flags&wire.Announce != 0 }

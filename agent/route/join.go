@@ -69,8 +69,8 @@ func (r *Router) Join(p Peer, h *wirepb.Hello) (s *Session, err error) {
 			s, err = r.openSession(p, h, page)
 		}
 	})
-	if r.opt.Prefixes != nil {
-		r.opt.Prefixes.Trim()
+	if r.opt.Owners != nil {
+		r.opt.Owners.Trim()
 	}
 	if err == nil && s.role != yr.RoleWorker { // a worker is never made to wait: its results are what frees others
 		p.Conn.Throttle()
@@ -126,8 +126,8 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		return nil, err
 	}
 	j := s.caller.Job
-	if r.opt.Prefixes != nil {
-		r.opt.Prefixes.Record(prefix, j.Tenant)
+	if r.opt.Owners != nil {
+		r.opt.Owners.Record(prefix, j.Tenant)
 	}
 	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{
 		ID: id, Job: j.ID, Tenant: j.Tenant, Evicts: h.GetEvicts(), Remote: h.GetApart(), Contained: p.Confinement != nil, Resuming: resumed,
@@ -232,6 +232,7 @@ func (s *Session) leave() {
 		s.setWaits(false)
 	}
 	children := s.childrenToEnd()
+	s.withheld.end()
 	s.caller.Close()
 	r.calls.CallerGone(&s.caller)
 	if s.worker != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
+	"yr/agent/access"
 	"yr/agent/calls"
 	"yr/agent/capacity"
 	"yr/agent/data"
@@ -62,8 +63,8 @@ type Options struct {
 	// Places is objects.PlacesSize bytes of the same kind.
 	Places []byte
 
-	Prefixes       Prefixes // nil if no session checks IDs
-	IsolateTenants bool     // bound sessions may send forged frames
+	Owners         *access.Owners // nil if no session checks IDs
+	IsolateTenants bool           // bound sessions may send forged frames
 
 	Node      yr.Node
 	Tag       yr.Tag // of this node, in the IDs that are made here

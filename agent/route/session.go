@@ -39,6 +39,7 @@ type Session struct {
 
 	tenant      yr.Tenant // as in Peer
 	checksIDs   bool
+	withheld    withheld
 	confinement *launch.Confinement
 }
 
@@ -109,11 +110,14 @@ func (s *Session) handle(f *frame) error {
 	if f.relay != 0 {
 		return s.errForbidden(wire.Relay)
 	}
-	if f.refused != nil {
-		return s.handleRefused(f)
+	if f.objections != nil {
+		return s.handleMarked(f)
 	}
 	switch f.Type {
 	case wire.CallType:
+		if s.withheld.lanes[f.call.Number] != nil {
+			return s.withholdCall(f.call, &objections{})
+		}
 		return s.call(f.call)
 	case wire.ResultType, wire.Blocked, wire.Unblocked, wire.Yield:
 		if s.worker != nil {
@@ -126,7 +130,7 @@ func (s *Session) handle(f *frame) error {
 	case wire.Taken:
 		r.calls.HandleTaken(&s.caller, f.id, f.number)
 	case wire.PutType:
-		if f.Flags&wire.Announce != 0 {
+		if f.isAnnouncement() {
 			return client.HandleAnnounce(f.id, &f.values[0])
 		}
 		if err := s.noteID(f.id); err != nil {
@@ -168,7 +172,7 @@ func (s *Session) handleMessage(f *frame) error {
 	case *wirepb.Function:
 		return s.define(m)
 	case *wirepb.Create:
-		return s.create(m, nil)
+		return s.create(m, &objections{})
 	case *wirepb.Bind:
 		return s.bind(m)
 	case *wirepb.Locate:

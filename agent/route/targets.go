@@ -3,6 +3,7 @@ package route
 import (
 	"cmp"
 
+	"yr/agent/calls"
 	"yr/agent/instances"
 	"yr/agent/jobs"
 	"yr/pkg/wire/wirepb"
@@ -24,12 +25,13 @@ func (s *Session) define(m *wirepb.Function) error {
 	m.Options = cmp.Or(m.GetOptions(), &wirepb.Options{})
 	m.Options.Detached = false // a program cannot ask for that
 	s.detachChild(m.GetOptions())
+	delete(s.withheld.lanes, m.GetNumber())
 	s.numbers.setFunction(m.GetNumber(), function{s.r.workers.Define(s.caller.Job, code, m, s.resolveOptions(m, code)), code})
 	return nil
 }
 
-// create makes an instance, which fails at once if refused is set.
-func (s *Session) create(m *wirepb.Create, refused error) error {
+// create makes an instance, which fails at once if one of its arguments is refused.
+func (s *Session) create(m *wirepb.Create, o *objections) error {
 	if err := s.numbers.check(m.GetNumber()); err != nil {
 		return err
 	}
@@ -54,11 +56,24 @@ func (s *Session) create(m *wirepb.Create, refused error) error {
 	if endsWithCreator && m.GetOptions().GetEndWithHandles() {
 		s.detachChild(m.GetOptions())
 	}
-	in, err = s.r.instances.Create(&s.caller, id, code, m, cmp.Or(refused, s.resolveOptions(m, code)))
+	var withhold func(*calls.Call)
+	if o.first == nil && len(o.undecided) > 0 {
+		withhold = func(c *calls.Call) {
+			c.Withhold()
+			s.whenDecided(o, func() { c.Proceed(nil, o.first) })
+		}
+	}
+	in, err = s.r.instances.Create(&s.caller, id, code, m, cmp.Or(o.first, s.resolveOptions(m, code)), withhold)
 	if err == nil {
-		s.numbers.setInstance(m.GetNumber(), in)
+		s.setInstance(m.GetNumber(), in)
 	}
 	return err
+}
+
+// setInstance gives a number a new target, whose calls do not wait for those of the former one.
+func (s *Session) setInstance(number uint32, in *instances.Instance) {
+	delete(s.withheld.lanes, number)
+	s.numbers.setInstance(number, in)
 }
 
 func (s *Session) bind(m *wirepb.Bind) error {
@@ -67,16 +82,20 @@ func (s *Session) bind(m *wirepb.Bind) error {
 	}
 	id, err := yr.ParseID(string(m.GetInstanceId()))
 	if err == nil {
-		in := s.r.instances.Bind(&s.caller, id)
-		s.numbers.setInstance(m.GetNumber(), in)
-		if m.GetFailIfUnreachable() {
-			in.FailIfUnreachable()
-		}
-		if !m.GetCounted() {
-			in.AddUncountedHandle()
-		}
+		s.setInstance(m.GetNumber(), s.bound(id, m))
 	}
 	return yr.Wrap("bind", yr.ParamInvalid, err)
+}
+
+func (s *Session) bound(id yr.ID, m *wirepb.Bind) *instances.Instance {
+	in := s.r.instances.Bind(&s.caller, id)
+	if m.GetFailIfUnreachable() {
+		in.FailIfUnreachable()
+	}
+	if !m.GetCounted() {
+		in.AddUncountedHandle()
+	}
+	return in
 }
 
 // resolveOptions completes the options of a function or class, and returns why it can never run.

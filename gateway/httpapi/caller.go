@@ -80,6 +80,14 @@ func Forbidden(format string, args ...any) error {
 	return forbidden{yr.E("authorize", yr.Unauthorized, format, args...)}
 }
 
+// AsForbidden gives a refusal of package access the status 403. It returns other errors as they are.
+func AsForbidden(err error) error {
+	if yr.CodeOf(err) == yr.Unauthorized {
+		return forbidden{err}
+	}
+	return err
+}
+
 // WrongTenant returns the error for a token that names another tenant's resource. The message does not reveal that tenant.
 func WrongTenant(own yr.Tenant, kind, name string) error {
 	return Forbidden("the token is for tenant %s, and %s %.140q is not its own; use a token of the right tenant", own, kind, name)

@@ -1,4 +1,4 @@
-package agent
+package access
 
 import (
 	"fmt"
@@ -11,7 +11,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
 
@@ -19,28 +18,23 @@ import (
 // still name an instance that has ended, and should be told so instead of being refused.
 const recentPrefixes = 20_000
 
-// prefixes implements route.Prefixes. Objects and instances outlive their sessions and the daemon, so the tenants of
-// the node's sessions are also in a file.
+// prefixes has the tenant of each session of this node. Objects and instances outlive their sessions and the daemon, so
+// the tenants are also in a file.
 type prefixes struct {
-	others  *others       // nil on a standalone node
-	records durable.Store // may be nil
-	strict  bool          // an ID whose tenant nobody knows is refused
-	tag     yr.Tag
-	path    string
-	log     zerolog.Logger
-	inUse   func() map[yr.Prefix]bool // takes the router's lock; returns nil while the node recovers
+	path  string
+	log   zerolog.Logger
+	inUse func() map[yr.Prefix]bool // takes the router's lock; returns nil while the node recovers
 
 	tenants sync.Map // yr.Prefix -> yr.Tenant; also what other nodes have confirmed
 
 	mu    sync.Mutex         // guards changes of tenants and the file, and the fields below
 	order []yr.Prefix        // the keys of tenants, the oldest first
-	ended map[yr.Prefix]bool // true: nothing had it at the last forgetEnded
+	ended map[yr.Prefix]bool // true: nothing had it at the last ForgetEnded
 	added int                // since the last Trim
-
-	verdicts map[question]verdict // recent answers that have confirmed nothing
 }
 
-func (p *prefixes) load(dir string) {
+// Load reads what an earlier daemon has recorded in a directory.
+func (p *prefixes) Load(dir string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.path = filepath.Join(dir, "tenants")
@@ -73,6 +67,13 @@ func (p *prefixes) add(prefix yr.Prefix, tenant yr.Tenant) bool {
 	return !known
 }
 
+func (p *prefixes) tenantOf(prefix yr.Prefix) yr.Tenant {
+	known, _ := p.tenants.Load(prefix)
+	tenant, _ := known.(yr.Tenant)
+	return tenant
+}
+
+// Record notes the tenant of a session.
 func (p *prefixes) Record(prefix yr.Prefix, tenant yr.Tenant) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,12 +92,12 @@ func (p *prefixes) Record(prefix yr.Prefix, tenant yr.Tenant) {
 
 func (p *prefixes) lines(list ...yr.Prefix) (text []byte) {
 	for _, prefix := range list {
-		tenant, _ := p.tenants.Load(prefix)
-		text = fmt.Appendf(text, "%s %q\n", prefix, tenant)
+		text = fmt.Appendf(text, "%s %q\n", prefix, p.tenantOf(prefix))
 	}
 	return text
 }
 
+// Trim forgets old prefixes that are not in use, if there are many. The caller must not hold the router's lock.
 func (p *prefixes) Trim() {
 	p.mu.Lock()
 	due := p.added >= recentPrefixes
@@ -114,6 +115,21 @@ func (p *prefixes) forgetOld(used map[yr.Prefix]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.keepOnly(func(i int, prefix yr.Prefix) bool { return used[prefix] || i >= len(p.order)-recentPrefixes })
+}
+
+// ForgetEnded forgets the prefixes that nothing had at the previous call either.
+func (p *prefixes) ForgetEnded() {
+	used := p.inUse()
+	if used == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.keepOnly(func(_ int, prefix yr.Prefix) bool { return used[prefix] || !p.ended[prefix] })
+	p.ended = map[yr.Prefix]bool{}
+	for _, prefix := range p.order {
+		p.ended[prefix] = !used[prefix]
+	}
 }
 
 // keepOnly forgets the other prefixes, also in the file. p.mu is held.
