@@ -303,7 +303,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	objects := store.New(store.Options{
 		Capacity: s.StoreCapacity, Private: s.Containers.IsolateTenants, Keep: d.child.Keep, Drop: d.drop, Log: logs.For("ds_worker"),
-		RandomNames: len(s.Labels[yr.RuntimeLabel]) > 0, Cache: s.Spill.On, Shares: d.shares,
+		RandomNames: true, Cache: s.Spill.On, Shares: d.shares,
 	})
 	if err := d.open(ctx, "store", objects); err != nil {
 		return err

@@ -93,8 +93,8 @@ func wants(h *holder, size, wish uint64) []uint64 {
 func (s *Store) segment(tenant yr.Tenant, h *holder, size uint64) (*segment, error) {
 	for i := len(s.free) - 1; i >= 0; i-- { // the youngest is the warmest
 		g := s.free[i]
-		if g.size == size && (g.writer == nil || g.writer == h) {
-			return s.reuse(tenant, i), nil
+		if g.size == size && g.tenant == tenant && (g.writer == nil || g.writer == h) {
+			return s.reuse(i), nil
 		}
 	}
 	if !s.makeRoom(size) {
@@ -128,11 +128,10 @@ func (s *Store) add(g *segment) {
 	s.keep(g)
 }
 
-// reuse takes a free segment for its next lessee, under a new generation.
-func (s *Store) reuse(tenant yr.Tenant, i int) *segment {
+// reuse takes a free segment for its tenant's next lessee, under a new generation.
+func (s *Store) reuse(i int) *segment {
 	g := s.unfree(i)
 	old := g.name()
-	g.tenant = tenant
 	g.generation++
 	if g.generation == 0 {
 		g.generation = 1
@@ -340,7 +339,7 @@ func (s *Store) settle(g *segment) {
 		if g.freed {
 			signal(s.kick)
 		}
-	case s.opt.Private || g.foreign || g.purpose != "" || g.charge < g.size || g.size > s.opt.WarmHigh:
+	case s.opt.Private || g.retired || g.foreign || g.purpose != "" || g.charge < g.size || g.size > s.opt.WarmHigh:
 		s.doom(g)
 	default:
 		s.free = append(s.free, g)

@@ -3,7 +3,7 @@ package store
 // Blobs that the daemon writes itself: bytes fetched from another node, bytes read
 // back from disk. The daemon is then a lessee like a session (Store.own), with its
 // allocator here: large blobs have a segment each, small ones share slabs, and a
-// segment that becomes empty is free for anybody.
+// segment that becomes empty is free for any session of its tenant.
 //
 // A segment that the daemon has mapped stays mapped as long as it exists, whoever
 // leases it next: mapping a gigabyte anew costs more than writing it.
@@ -148,7 +148,7 @@ func (s *Store) gap(payer Payer, size uint64) (*segment, uint64, error) {
 	}
 	slabs := uint64(0)
 	for _, g := range s.slabs {
-		if g.tenant != payer.Tenant {
+		if g.tenant != payer.Tenant || g.retired {
 			continue
 		}
 		if offset, ok := g.fit(size); ok {

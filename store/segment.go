@@ -34,6 +34,7 @@ type segment struct {
 	// segment mapped for writing: nobody else is given it before that session ends.
 	writer    *holder
 	inherited bool // an earlier daemon has made it
+	retired   bool // others than its tenant may have it mapped, so it is never leased again
 	foreign   bool // adopted and never claimed: its writers are unknown, it is never leased again
 
 	taken    occupancy

@@ -24,6 +24,7 @@ type ClientOptions struct {
 	Evicts    bool // it answers EVICT, and knows that a value may be outside this node's memory
 	Remote    bool // it runs on another machine, and maps no shared memory
 	Contained bool // it runs in a container
+	Bound     bool // it may be sent only its tenant's objects, whatever references it has taken
 	Resuming  bool // it has not yet announced all that it held before the daemon's restart
 }
 

@@ -59,11 +59,11 @@ func (c *Client) OfferObjects(progress func()) {
 		return
 	}
 	batch := c.nextBatch()
-	if len(batch) == 0 {
+	if len(batch.GetObjects()) == 0 {
 		return
 	}
 	h.inFlight = true
-	c.table.HandOver(c.Peer, &wirepb.HandOver{Objects: batch}, func(m *wirepb.HandedOver) {
+	c.table.HandOver(c.Peer, batch, func(m *wirepb.HandedOver) {
 		h.inFlight, h.reason = false, m.GetReason()
 		if h.taken == nil {
 			h.taken = make(map[yr.ID]bool)
@@ -78,7 +78,8 @@ func (c *Client) OfferObjects(progress func()) {
 }
 
 // nextBatch puts the smallest objects first, so that an object that does not fit delays no other.
-func (c *Client) nextBatch() (batch wire.IDs) {
+func (c *Client) nextBatch() *wirepb.HandOver {
+	batch := &wirepb.HandOver{}
 	var ready []*Object
 	for o := range c.remaining {
 		if o.State != store.Pending {
@@ -92,10 +93,10 @@ func (c *Client) nextBatch() (batch wire.IDs) {
 	var size uint64
 	for _, o := range ready {
 		size += o.Size()
-		if size > batchBytes && len(batch) > 0 {
+		if size > batchBytes && len(batch.GetObjects()) > 0 {
 			break
 		}
-		batch = append(batch, o.ID[:]...)
+		batch.Objects, batch.Tenants = append(batch.Objects, o.ID[:]...), append(batch.Tenants, string(o.Tenant))
 	}
 	return batch
 }
@@ -135,14 +136,15 @@ func (t *Table) DrainBlockers() (list []yr.Remainder) {
 type takeover struct {
 	table    *Table
 	left     []yr.ID
+	tenants  []string // of left; empty if the peer does not say
 	fetching int
 	response wirepb.HandedOver
 	respond  func(*wirepb.HandedOver)
 }
 
 // TakeOver copies objects from a drained peer, up to the first that does not fit.
-func (t *Table) TakeOver(ids []yr.ID, respond func(*wirepb.HandedOver)) {
-	t.AfterAdmits((&takeover{table: t, left: ids, respond: respond}).advance)
+func (t *Table) TakeOver(m *wirepb.HandOver, respond func(*wirepb.HandedOver)) {
+	t.AfterAdmits((&takeover{table: t, left: wire.IDs(m.GetObjects()).List(), tenants: m.GetTenants(), respond: respond}).advance)
 }
 
 func (k *takeover) advance() {
@@ -150,13 +152,18 @@ func (k *takeover) advance() {
 	for len(k.left) > 0 && k.fetching < parallelFetches {
 		id := k.left[0]
 		k.left = k.left[1:]
+		var tenant yr.Tenant
+		if len(k.tenants) > 0 {
+			tenant, k.tenants = yr.Tenant(k.tenants[0]), k.tenants[1:]
+		}
 		switch o := t.Get(id); {
 		case t.loop.Recovering(): // its references are not known yet
 		case o == nil, t.values.Copied(id): // released, or the value of a key, which moves with the key
 			k.response.Objects = append(k.response.Objects, id[:]...)
 		case o.Value.Kind == store.Away && sourceNode(o) != "":
-			k.fetch(o)
+			k.fetch(o, tenant)
 		default:
+			t.Assign(o, tenant)
 			k.take(o)
 		}
 	}
@@ -165,9 +172,14 @@ func (k *takeover) advance() {
 	}
 }
 
-func (k *takeover) fetch(o *Object) {
+func (k *takeover) fetch(o *Object, tenant yr.Tenant) {
 	k.fetching++
+	if o.Tenant == "" { // no process here has asked for it
+		k.table.inheriting[o.ID] = true
+		k.table.Assign(o, tenant)
+	}
 	k.table.Fetch(o, Callback(func(err error) {
+		delete(k.table.inheriting, o.ID)
 		k.fetching--
 		if err == nil {
 			k.take(o)
@@ -190,7 +202,7 @@ func (k *takeover) take(o *Object) {
 		}
 		// After a crash of the daemon, only the processes know where an object is.
 		t.names.Holders(o, func(h *store.Holder[Waiter]) {
-			if c := t.clients[h.ID.Prefix()]; c != nil && c.Evicts && !c.Remote {
+			if c := t.clients[h.ID.Prefix()]; c != nil && c.Evicts && !c.Remote && c.mayBeSent(o) {
 				c.ObjectReady(o)
 			}
 		})
@@ -201,6 +213,8 @@ func (k *takeover) take(o *Object) {
 	}
 	k.response.Objects = append(k.response.Objects, o.ID[:]...)
 }
+
+func (c *Client) mayBeSent(o *Object) bool { return !c.Bound || o.Tenant == c.Tenant || o.Tenant == "" }
 
 // handedOver reports whether an earlier incarnation of this node may have handed an object to a successor.
 //

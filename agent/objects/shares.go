@@ -130,10 +130,14 @@ func (h valuesHost) EvictableOf(tenant yr.Tenant) iter.Seq[*Object] {
 
 // readerOf returns who pays for a copy of an object.
 func (t *Table) readerOf(id yr.ID) store.Payer {
+	payer := store.Payer{Need: store.ToKeep} // if no process has asked for it, it comes from a node that leaves
 	if o := t.Get(id); o != nil && o.Tenant != "" {
-		return store.Payer{Tenant: o.Tenant, Need: store.ToRead}
+		payer.Tenant = o.Tenant
+		if !t.inheriting[id] {
+			payer.Need = store.ToRead
+		}
 	}
-	return store.Payer{Need: store.ToKeep} // no process has asked for it, so it comes from a node that leaves
+	return payer
 }
 
 // ForgetIdleTenants drops what the table keeps for tenants that have no objects.

@@ -94,6 +94,7 @@ type Table struct {
 	transfers  *fetch.Transfers[Waiter]
 	spill      *spill.Memory[Waiter]
 	admission  *admission.Queue
+	inheriting map[yr.ID]bool              // objects that are being fetched only because their node leaves
 	overflows  map[yr.Tenant]*heapOverflow // see heap.go
 	values     *values.Objects[Waiter]
 	cache      *store.Holder[Waiter] // holds the copies of other nodes' objects
@@ -155,6 +156,7 @@ func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	}
 	t.admission, t.overflows = admission.New(admissionHost{t}), map[yr.Tenant]*heapOverflow{}
 	t.spill = spill.New(t.names, spillHost{t}, disk)
+	t.inheriting = map[yr.ID]bool{}
 	t.spill.Shares, t.freedAt = spillHost{t}, map[yr.Tenant]time.Time{}
 	t.transfers = fetch.New(t.names, fetchHost{t})
 	return t

@@ -91,7 +91,7 @@ func (s *Session) takeOver(corr uint64, m *wirepb.HandOver) error {
 	case m.GetInstance() != nil:
 		return s.r.instances.TakeOver(m.GetInstance(), func() { respond(&wirepb.HandedOver{}) })
 	default:
-		s.r.objects.TakeOver(wire.IDs(m.GetObjects()).List(), respond)
+		s.r.objects.TakeOver(m, respond)
 	}
 	return nil
 }

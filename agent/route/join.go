@@ -131,6 +131,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	}
 	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{
 		ID: id, Job: j.ID, Tenant: j.Tenant, Evicts: h.GetEvicts(), Remote: h.GetApart(), Contained: p.Confinement != nil, Resuming: resumed,
+		Bound: p.ChecksIDs,
 	})
 	s.caller.Client, s.caller.Internal, s.caller.InstanceEnded = client, p.Conn.IsWithin(), s.instanceEnded
 	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client, p.observablePID())
@@ -269,13 +270,16 @@ func (r *Router) MapSegment(m *wirepb.MapRequest) (*os.File, error) {
 	if err != nil || r.resumeToken(id) != m.GetResumeToken() {
 		return nil, errForeignToken
 	}
-	connected := false
+	var s *Session
 	r.loop.Poll(context.Background(), func() bool {
-		connected = r.sessions[id.Prefix()] != nil
-		return connected || !r.loop.Recovering()
+		s = r.sessions[id.Prefix()]
+		return s != nil || !r.loop.Recovering()
 	})
-	if !connected {
+	if s == nil {
 		return nil, yr.E("map", yr.Communication, "session %s is not connected", id)
+	}
+	if s.tenant != "" {
+		r.opt.Store.NoteReader(s.tenant, m.GetSegment(), m.GetGeneration())
 	}
 	return r.opt.Store.File(m.GetSegment(), m.GetGeneration(), m.GetWritable(), id)
 }

@@ -40,6 +40,9 @@ func (s *Session) move(h wire.Header, body []byte) error {
 
 // readPiece copies a piece of an object, which the session refers to: so it stays where it is.
 func (s *Session) readPiece(p yr.Place, piece []byte) error {
+	if s.tenant != "" {
+		s.r.opt.Store.NoteReader(s.tenant, p.Segment, p.Generation)
+	}
 	f, err := s.r.opt.Store.File(p.Segment, p.Generation, false, s.ID())
 	if err != nil {
 		return err

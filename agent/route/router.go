@@ -333,6 +333,7 @@ func (r *Router) EvictWorker(id yr.ID, why string) { r.loop.Do(func() { r.capaci
 func (r *Router) EndTenant(tenant yr.Tenant) {
 	r.loop.Do(func() { r.instances.EndTenant(tenant) })
 	r.data.DiscardStreams(tenant)
+	r.opt.Store.RetireTenant(tenant)
 }
 
 // Revive takes over the instance or the resource group of an encoded record.

@@ -5295,6 +5295,7 @@ type HandOver struct {
 	Objects       []byte                 `protobuf:"bytes,1,opt,name=objects,proto3" json:"objects,omitempty"`   // IDs that it holds for the other: keep copies of your own
 	Workers       bool                   `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`  // give the workers here no more work, and move their instances
 	Instance      *KeptInstance          `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // be its home; answered when it runs, or has ended
+	Tenants       []string               `protobuf:"bytes,4,rep,name=tenants,proto3" json:"tenants,omitempty"`   // one for each of the objects, or none before 0.6.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5346,6 +5347,13 @@ func (x *HandOver) GetWorkers() bool {
 func (x *HandOver) GetInstance() *KeptInstance {
 	if x != nil {
 		return x.Instance
+	}
+	return nil
+}
+
+func (x *HandOver) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
 	}
 	return nil
 }
@@ -7213,11 +7221,12 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\adevices\x18\x02 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x1a>\n" +
 	"\x10ThousandthsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"q\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8b\x01\n" +
 	"\bHandOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x18\n" +
 	"\aworkers\x18\x02 \x01(\bR\aworkers\x121\n" +
-	"\binstance\x18\x03 \x01(\v2\x15.yr.wire.KeptInstanceR\binstance\"\xb6\x01\n" +
+	"\binstance\x18\x03 \x01(\v2\x15.yr.wire.KeptInstanceR\binstance\x12\x18\n" +
+	"\atenants\x18\x04 \x03(\tR\atenants\"\xb6\x01\n" +
 	"\n" +
 	"HandedOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x16\n" +
