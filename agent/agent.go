@@ -88,12 +88,13 @@ type Options struct {
 	NodeIP      string
 	Address     string // host:port where others reach this node
 	Version     string
-	Token       string      // of the cluster
-	LogDir      string      // logs of workers
-	RunDir      string      // files about live sessions, for a restart
-	StreamDir   string      // durable streams; "": none are kept here
-	StreamSpace *space.Disk // the disk of StreamDir; may be nil
-	Guests      bool        // the socket's permissions say who may connect
+	Token       string       // of the cluster
+	LogDir      string       // logs of workers
+	RunDir      string       // files about live sessions, for a restart
+	StreamDir   string       // durable streams; "": none are kept here
+	StreamSpace *space.Disk  // the disk of StreamDir; may be nil
+	DiskShares  *share.Meter // of that disk; may be nil
+	Guests      bool         // the socket's permissions say who may connect
 	Access      Access
 	TLS         bool // between nodes; sessions are told
 	Master      bool
@@ -225,7 +226,7 @@ func New(opt Options) *Agent {
 		Sessions:  opt.Store.Shares().Meter(quota.Sessions, share.Fixed(descriptors.AtMostHalf(opt.MaxSessions))),
 		WorkerLog: workerLog{&a.sessions, opt.Log},
 		Remember:  func(node yr.Node) { a.sessions.remember(node) },
-		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace,
+		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace, DiskShares: opt.DiskShares,
 		MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 		HandOverKeys: opt.HandOverKeys, FinishedCalls: opt.FinishedCalls, Places: opt.Places,
 	})

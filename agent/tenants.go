@@ -21,6 +21,9 @@ func (a *Agent) EvictWorker(id yr.ID, why string) { a.router.EvictWorker(id, why
 // EndTenant is documented at route.Router.
 func (a *Agent) EndTenant(tenant yr.Tenant) { a.router.EndTenant(tenant) }
 
+// RetireTenant is documented at store.Store.
+func (a *Agent) RetireTenant(tenant yr.Tenant) { a.opt.Store.RetireTenant(tenant) }
+
 // TenantOf returns the tenant of something that this node has, or of a worker or instance that ran here; empty if it is unknown.
 func (a *Agent) TenantOf(id yr.ID) yr.Tenant {
 	return cmp.Or(a.router.TenantOf(id), a.launched.tenantOf(id.String()))

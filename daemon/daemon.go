@@ -103,30 +103,31 @@ type Daemon struct {
 	space  *space.Disk
 	budget *storage.Budget // nil: this node is no master
 
-	tracer    *telemetry.Tracer // nil: nothing is traced
-	peers     *peer.Peers
-	caller    masterCaller
-	masters   *masters // nil: this node is none
-	elected   *elected // nil: masters lead
-	client    *client.Client
-	records   durable.Store // nil: nothing outlives this node
-	shares    *share.Shares
-	quotas    *quota.Ledger // nil without records
-	packages  *packages.Store
-	actors    atomic.Pointer[actors.Actors] // set after packages, which read it, were opened
-	second    *secondlevel.Configured
-	owner     *ownership.Member    // nil: this node has no workloads
-	sandboxes *sandboxes.Sandboxes // nil: this node has none
-	workers   *pool.Workers
-	secrets   *applications.Snapshots
-	clients   []*gateway.Clients // of the workloads
-	jobs      *jobs.Jobs         // nil: this node takes none
-	backups   scheduledBackups
-	folders   *applications.Folders // nil if workers have no files
-	restored  folderRestore
-	agent     *agent.Agent
-	agentOpen chan struct{} // closed when agent is there
-	file      *session.File
+	tracer     *telemetry.Tracer // nil: nothing is traced
+	peers      *peer.Peers
+	caller     masterCaller
+	masters    *masters // nil: this node is none
+	elected    *elected // nil: masters lead
+	client     *client.Client
+	records    durable.Store // nil: nothing outlives this node
+	shares     *share.Shares
+	diskShares *share.Meter
+	quotas     *quota.Ledger // nil without records
+	packages   *packages.Store
+	actors     atomic.Pointer[actors.Actors] // set after packages, which read it, were opened
+	second     *secondlevel.Configured
+	owner      *ownership.Member    // nil: this node has no workloads
+	sandboxes  *sandboxes.Sandboxes // nil: this node has none
+	workers    *pool.Workers
+	secrets    *applications.Snapshots
+	clients    []*gateway.Clients // of the workloads
+	jobs       *jobs.Jobs         // nil: this node takes none
+	backups    scheduledBackups
+	folders    *applications.Folders // nil if workers have no files
+	restored   folderRestore
+	agent      *agent.Agent
+	agentOpen  chan struct{} // closed when agent is there
+	file       *session.File
 
 	services *services.Services // nil: the node has none
 	acme     *acme.Certificates // nil: ACME is off
@@ -289,11 +290,11 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	d.quotas = tenants.quotas
+	d.makeShares()
 	if err := d.removals.open(ctx, tenants.registry); err != nil { // before anything reads a tenant's files
 		return err
 	}
-	d.quotas = tenants.quotas
-	d.shares = &share.Shares{Quotas: d.quotas, ByDefault: d.edition.applies(edition.TenantShares)}
 	d.runBudget(tenants.quotas)
 	d.step("cluster")
 
@@ -352,7 +353,8 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Ring: d.keyring.Ring, SigningSecret: d.keyring.SigningSecret(),
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir), StreamSpace: d.space.For(filepath.Join(s.DataDir, datadir.StreamsDir)),
-		Store: objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
+		DiskShares: d.diskShares,
+		Store:      objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		SecondHolder: s.SecondHolder, Persistence: d.persistence(disk), OnOldRule: reportOldRule,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Tenants: tenants.registry, BindsTenants: d.edition.applies(edition.TenantIdentity), Temporary: p.Temporary,

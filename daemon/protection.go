@@ -15,6 +15,7 @@ import (
 	"yr/pkg/edition"
 	"yr/pkg/packages"
 	"yr/pkg/session"
+	"yr/pkg/share"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
@@ -45,6 +46,7 @@ func (d *Daemon) tenantOptions(env []string, sdk string) (launch.Tenants, error)
 		Env:    tenantEnv(env, s),
 		Hidden: d.privatePaths, Readable: s.Protection.ReadableDirs, Writable: s.Protection.WritableDirs,
 		SDK: sdk, Boot: bootID(),
+		Disk: func() *share.Meter { return d.diskShares },
 		Languages: func(cacheDir, sdk string) []language.Language {
 			own := *s
 			own.DataDir, own.Packages.Dir = cacheDir, filepath.Join(cacheDir, "environments")

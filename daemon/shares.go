@@ -1,6 +1,8 @@
 package daemon
 
 import (
+	"yr/pkg/edition"
+	"yr/pkg/quota"
 	"yr/pkg/share"
 	"yr/pkg/yr"
 )
@@ -13,4 +15,16 @@ func (d *Daemon) shareFindings() (findings []yr.Finding) {
 		}
 	}
 	return findings
+}
+
+func (d *Daemon) makeShares() {
+	d.shares = &share.Shares{
+		Quotas: d.quotas, ByDefault: d.edition.applies(edition.TenantShares), OfFiles: d.edition.applies(edition.TenantDisk),
+	}
+	d.diskShares = d.shares.Meter(quota.Disk, func() int64 {
+		if d.space == nil || d.space.Status().Total == 0 {
+			return share.Unlimited
+		}
+		return max(0, d.space.Status().Free-d.space.FilesLimit())
+	})
 }

@@ -136,13 +136,15 @@ func (f tenantFiles) endWork(ctx context.Context) error {
 	}
 }
 
-// closeConnections ends the sessions that the node's workloads have for the tenant, and deletes its sockets.
+// closeConnections ends the sessions that the node's workloads have for the tenant, retires its shared memory, and
+// deletes its sockets.
 func (f tenantFiles) closeConnections() error {
 	select {
 	case <-f.d.gatewayOpen: // the list of clients is complete
 		for _, clients := range f.d.clients {
 			clients.CloseTenant(f.tenant)
 		}
+		f.d.agent.RetireTenant(f.tenant)
 	default:
 	}
 	return f.d.tenantSockets.remove(f.tenant)

@@ -20,6 +20,7 @@ import (
 	"yr/agent/values"
 	"yr/pkg/durable"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/yr"
 	"yr/store"
@@ -32,18 +33,19 @@ const maxTickInterval = 250 * time.Millisecond
 
 // Options configure a System.
 type Options[W any] struct {
-	Node      yr.Node
-	Tag       yr.Tag
-	Router    Router
-	Store     *store.Store
-	Second    secondlevel.Level // persistent storage for values; may be nil
-	Leader    Leader            // nil on a standalone node
-	Registry  streams.Registry  // nil on a standalone node
-	Records   durable.Store     // holds replicated streams; nil in a cluster without masters
-	StreamDir string            // the directory of durable streams; empty disables them
-	Space     *space.Disk       // the disk of StreamDir; may be nil
-	Log       zerolog.Logger
-	Now       func() time.Time
+	Node       yr.Node
+	Tag        yr.Tag
+	Router     Router
+	Store      *store.Store
+	Second     secondlevel.Level // persistent storage for values; may be nil
+	Leader     Leader            // nil on a standalone node
+	Registry   streams.Registry  // nil on a standalone node
+	Records    durable.Store     // holds replicated streams; nil in a cluster without masters
+	StreamDir  string            // the directory of durable streams; empty disables them
+	Space      *space.Disk       // the disk of StreamDir; may be nil
+	DiskShares *share.Meter      // of that disk; may be nil
+	Log        zerolog.Logger
+	Now        func() time.Time
 
 	Persistence  Persistence
 	SecondHolder bool // every large value that a program writes here gets a second holder

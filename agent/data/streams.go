@@ -17,7 +17,7 @@ func (d *System[W]) openStreams() error {
 	if d.opt.StreamDir == "" {
 		return nil
 	}
-	j := journal.New(journal.Options{Dir: d.opt.StreamDir, Space: d.opt.Space, Synced: func(k stream.Key, last uint64, err error) {
+	j := journal.New(journal.Options{Dir: d.opt.StreamDir, Space: d.opt.Space, Shares: d.opt.DiskShares, Synced: func(k stream.Key, last uint64, err error) {
 		if err != nil {
 			d.opt.Log.Warn().Err(err).Str("stream", k.Name).Msg("a durable stream cannot be written; its producers are told so")
 		}

@@ -18,6 +18,7 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/agent/launch/protect"
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -40,6 +41,16 @@ type Tenants struct {
 	Languages func(cacheDir, sdk string) []language.Language
 	SDK       string
 	Boot      string // identifies this boot of the machine
+
+	// Disk returns the meter that counts the environments of accounts, which is made after the launcher. It may be nil.
+	Disk func() *share.Meter
+}
+
+func (t *Tenants) diskMeter() *share.Meter {
+	if t.Disk == nil {
+		return nil
+	}
+	return t.Disk()
 }
 
 // An account is what the workers of a tenant run as. The node's own has no tenant and no view.
@@ -229,10 +240,15 @@ func (l *Launcher) watchHidden() {
 
 func (l *Launcher) openLanguages(a *account, languages []language.Language) {
 	a.languages = languages
+	var disk *share.Meter
+	if a != l.own {
+		disk = l.opt.Tenants.diskMeter()
+	}
 	for _, speaks := range languages {
 		speaks.Open(language.Host{
 			Env: a.env, Do: a.do,
-			Run: func(ctx context.Context, cmd *exec.Cmd) error { return l.run(ctx, a.view.Load(), cmd) },
+			Run:    func(ctx context.Context, cmd *exec.Cmd) error { return l.run(ctx, a.view.Load(), cmd) },
+			Tenant: a.tenant, Disk: disk,
 			Go: func(f func()) {
 				l.running.Go(func() { _ = a.do(func() error { f(); return nil }) })
 			},

@@ -257,6 +257,7 @@ func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs [
 	}
 	tmp, _ := os.Readlink(filepath.Join(f.account, tmpLink))
 	l.dirs.forgetTenant(tenant)
+	l.opt.Tenants.diskMeter().SetMeasured(tenant, 0)
 	defer l.homes.invalidate()
 	for _, dir := range append(f.writable(), tmp, f.account) {
 		err = errors.Join(err, removeTree(dir))

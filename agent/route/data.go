@@ -46,7 +46,8 @@ func (r *Router) SetOffload(offload func(bytes uint64) bool) {
 func (r *Router) newData() *data.System[objects.Waiter] {
 	o := data.Options[objects.Waiter]{
 		Node: r.opt.Node, Tag: r.opt.Tag, Router: dataHost{r.loop, r.objects, r.peers}, Store: r.opt.Store, Second: r.opt.Second,
-		StreamDir: r.opt.StreamDir, Space: r.opt.StreamSpace, Records: r.opt.StreamRecords, SecondHolder: r.opt.SecondHolder,
+		StreamDir: r.opt.StreamDir, Space: r.opt.StreamSpace, DiskShares: r.opt.DiskShares,
+		Records: r.opt.StreamRecords, SecondHolder: r.opt.SecondHolder,
 		Persistence: r.opt.Persistence, RequireRelease: r.opt.RequireRelease,
 		Log: r.opt.Log, Now: time.Now, Objects: r.objects.KeyValues, Leader: r.opt.Cluster,
 	}

@@ -90,7 +90,8 @@ type Options struct {
 	Log       zerolog.Logger
 	StreamDir string // where durable streams are kept; "": nowhere
 
-	StreamSpace *space.Disk // the disk of StreamDir; may be nil
+	StreamSpace *space.Disk  // the disk of StreamDir; may be nil
+	DiskShares  *share.Meter // of that disk; may be nil
 
 	WorkerLog  workers.Log   // may be nil
 	Remember   func(yr.Node) // records a peer for the next daemon; must not block, may be nil
@@ -333,7 +334,6 @@ func (r *Router) EvictWorker(id yr.ID, why string) { r.loop.Do(func() { r.capaci
 func (r *Router) EndTenant(tenant yr.Tenant) {
 	r.loop.Do(func() { r.instances.EndTenant(tenant) })
 	r.data.DiscardStreams(tenant)
-	r.opt.Store.RetireTenant(tenant)
 }
 
 // Revive takes over the instance or the resource group of an encoded record.

@@ -128,7 +128,7 @@ func (h *Handler) runAsync(term context.Context, item durable.Record, fence dura
 	}
 	if result == nil || result.State == functions.ResultRunning {
 		result = k.result()
-		if !h.complete(term, c, &k, fence, result) || !h.storeResult(result) {
+		if !h.complete(term, c, &k, fence, result) || !h.storeResult(k.URN.Tenant, result) {
 			return
 		}
 	}
@@ -201,10 +201,10 @@ func (h *Handler) markDispatched(k *storedCall, fence durable.Condition) error {
 }
 
 // storeResult stores a result, retrying until the node stops.
-func (h *Handler) storeResult(result *functions.AsyncResult) bool {
+func (h *Handler) storeResult(tenant yr.Tenant, result *functions.AsyncResult) bool {
 	for {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), recordsTimeout)
-		err := h.results.End(ctx, result)
+		err := h.results.End(ctx, tenant, result)
 		cancel()
 		if err == nil {
 			return true

@@ -63,8 +63,8 @@ func (h *Handler) change(r *http.Request) (any, error) {
 	if err := body.Decode(&change); err != nil {
 		return nil, yr.E("change a tenant", yr.ParamInvalid, `the body must be like {"suspended": true, "quota": {"max_cpu": 8000}}: %v`, err)
 	}
-	if slices.ContainsFunc(slices.Collect(maps.Keys(change.Quota)), quota.IsOfResource) {
-		if err := h.RequireRelease("a quota of cards or custom resources", "0.6"); err != nil {
+	if slices.ContainsFunc(slices.Collect(maps.Keys(change.Quota)), quota.IsNew) {
+		if err := h.RequireRelease("a quota of the disk, of cards or custom resources", "0.6"); err != nil {
 			return nil, err
 		}
 	}

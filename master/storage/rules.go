@@ -105,6 +105,7 @@ var rules = []rule{
 
 	{share.ChargesPrefix + share.Upload, Packages, always, escapedSegment},
 	{share.ChargesPrefix + share.AsyncCall, Services, always, escapedSegment},
+	{share.ChargesPrefix + share.AsyncResult, Services, never, escapedSegment},
 	{share.ChargesPrefix + share.JobOutput, Jobs, never, escapedSegment},
 }
 
@@ -137,7 +138,8 @@ func addsData(t *durable.Txn, w *durable.Write) bool {
 // isOutput reports whether a key has the output of running work. That counts for its tenant, but is bounded, and so
 // is not refused for a quota.
 func isOutput(key string) bool {
-	return ruleOf(key).kind == Logs || strings.HasPrefix(key, share.ChargesPrefix+share.JobOutput)
+	return ruleOf(key).kind == Logs || strings.HasPrefix(key, share.ChargesPrefix+share.JobOutput) ||
+		strings.HasPrefix(key, share.ChargesPrefix+share.AsyncResult)
 }
 
 func nobody(string) string { return "" }

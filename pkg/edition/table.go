@@ -49,6 +49,7 @@ const (
 	StartOnCommit           Rule = "start-on-commit"
 	WorkingDirSnapshot      Rule = "working-dir-snapshot"
 	GroupThreads            Rule = "group-threads"
+	TenantDisk              Rule = "tenant-disk"
 	JavaLockReuse           Rule = "java-lock-reuse"
 	GoFields                Rule = "go-fields"
 	ChildTenant             Rule = "child-tenant"
@@ -243,6 +244,11 @@ var table = []Change{
 		Rule: GroupThreads, Scope: Program, Since: "0.5", Option: "`YR_WORKER_THREADS_PER_GROUP`",
 		Old: "the concurrency groups of an instance share their threads",
 		New: "each group has its own threads",
+	},
+	{
+		Rule: TenantDisk, Scope: Cluster, Since: "0.6", Option: "`yr tenants quota`",
+		Old: "a tenant's durable streams, environments and results of asynchronous calls can fill the disk",
+		New: "they count toward its shares",
 	},
 	{
 		Rule: JavaLockReuse, Scope: Program, Since: "0.6", Option: "`KVClient.lock` for each block",

@@ -74,7 +74,7 @@ func reportOf(file map[yr.Tenant]Limits) report {
 	for tenant, limits := range file {
 		r.Limits[tenant] = Limits{}
 		for name, limit := range limits {
-			if IsOfResource(name) {
+			if IsNew(name) {
 				r.ResourceLimits[tenant] = limits
 			} else {
 				r.Limits[tenant][name] = limit

@@ -24,6 +24,7 @@ const (
 	// Package share enforces the following amounts. All but ActorMessages apply to each node.
 	SharedMemory  = "max_shared_memory_mb"
 	Spilled       = "max_spilled_mb"     // objects and values in the disk tier
+	Disk          = "max_disk_mb"        // files of durable streams and environments
 	Jobs          = "max_jobs"           // submitted jobs that have not ended
 	AsyncCalls    = "max_async_calls"    // asynchronous calls of services that have not ended
 	ActorMessages = "max_actor_messages" // stored messages, timers and dead letters
@@ -36,20 +37,25 @@ const (
 const MaxResourceName = 128
 
 // ShareNames are the amounts that package share enforces.
-var ShareNames = []string{SharedMemory, Spilled, Jobs, AsyncCalls, ActorMessages, Sessions, Requests, WriteBacks}
+var ShareNames = []string{SharedMemory, Spilled, Jobs, AsyncCalls, ActorMessages, Sessions, Requests, WriteBacks, Disk}
 
 // positional are the amounts that 0.5.0 knows, in the order in which it stores them.
-var positional = slices.Concat([]string{Instances, CPU, Memory, Stored}, ShareNames)
+var positional = []string{
+	Instances, CPU, Memory, Stored, SharedMemory, Spilled, Jobs, AsyncCalls, ActorMessages, Sessions, Requests, WriteBacks,
+}
 
-// IsOfResource reports whether a quota bounds cards or a custom resource, which nodes of 0.5.0 do not know.
+// IsNew reports whether nodes of 0.5.0 do not know a quota.
+func IsNew(name string) bool { return name == Disk || IsOfResource(name) }
+
+// IsOfResource reports whether a quota bounds cards or a custom resource.
 func IsOfResource(name string) bool {
 	return name == GPUs || name == NPUs || strings.HasPrefix(name, Resource)
 }
 
-// CompareNames orders quotas. Those of cards and custom resources come last.
+// CompareNames orders quotas. The new ones come last.
 func CompareNames(a, b string) int {
 	position := func(name string) int {
-		if IsOfResource(name) {
+		if IsNew(name) {
 			return len(positional)
 		}
 		return slices.Index(positional, name)
@@ -90,8 +96,8 @@ func nameFor(resource string) string {
 func checkName(name string) error {
 	resource, isCustom := strings.CutPrefix(name, Resource)
 	switch {
-	case !isCustom && !IsOfResource(name) && !slices.Contains(positional, name):
-		return fmt.Errorf("use one of %s, %s, %s and %sNAME", strings.Join(positional, ", "), GPUs, NPUs, Resource)
+	case !isCustom && !IsNew(name) && !slices.Contains(positional, name):
+		return fmt.Errorf("use one of %s, %s, %s, %s and %sNAME", strings.Join(positional, ", "), Disk, GPUs, NPUs, Resource)
 	case !isCustom:
 		return nil
 	case resource == "" || len(resource) > MaxResourceName:

@@ -15,9 +15,10 @@ const ChargesPrefix = "charges/"
 
 // The kinds of charges.
 const (
-	Upload    = "packages/"
-	JobOutput = "jobs/"
-	AsyncCall = "calls/"
+	Upload      = "packages/"
+	JobOutput   = "jobs/"
+	AsyncCall   = "calls/"
+	AsyncResult = "results/"
 )
 
 // ChargeKey returns the key of a charge.

@@ -27,15 +27,17 @@ type Meter struct {
 	unit     int64  // what 1 in a quota stands for
 	capacity func() int64
 
-	mu      sync.Mutex
-	used    map[yr.Tenant]int64 // has no zeros
-	total   int64
-	refused map[yr.Tenant]time.Time // the last refusal of each tenant
+	mu       sync.Mutex
+	used     map[yr.Tenant]int64 // has no zeros
+	total    int64
+	measured map[yr.Tenant]int64     // the part of used that SetMeasured has given
+	refused  map[yr.Tenant]time.Time // the last refusal of each tenant
 }
 
 func newMeter(s *Shares, amount string, capacity func() int64) *Meter {
 	m := &Meter{shares: s, amount: amount, unit: 1, capacity: capacity}
 	m.used, m.refused = map[yr.Tenant]int64{}, map[yr.Tenant]time.Time{}
+	m.measured = map[yr.Tenant]int64{}
 	if isBytes(amount) {
 		m.unit = 1 << 20
 	}
@@ -52,6 +54,21 @@ func (m *Meter) Add(tenant yr.Tenant, delta int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.add(payer(tenant), delta)
+}
+
+// SetMeasured replaces the one part of a tenant's use that is measured as a whole instead of counted with Add.
+func (m *Meter) SetMeasured(tenant yr.Tenant, amount int64) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	tenant = payer(tenant)
+	m.add(tenant, amount-m.measured[tenant])
+	m.measured[tenant] = amount
+	if amount == 0 {
+		delete(m.measured, tenant)
+	}
 }
 
 func (m *Meter) add(tenant yr.Tenant, delta int64) {
@@ -89,6 +106,8 @@ func (m *Meter) Most(tenant yr.Tenant) int64 {
 	if m == nil {
 		return Unlimited
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	return m.limitBeside(payer(tenant), func(int64) int64 { return 0 })
 }
 
@@ -104,10 +123,14 @@ func (m *Meter) limitBeside(tenant yr.Tenant, others func(capacity int64) int64)
 	if set := m.shares.Quotas.Limits(tenant).Of(m.amount); set >= 0 {
 		return int64(min(set, maxQuota)) * m.unit
 	}
-	if !m.shares.HasDefault(tenant) {
+	isDisk := m.amount == quota.Disk
+	if !m.shares.HasDefault(tenant) || isDisk && !m.shares.CountsFiles(tenant) {
 		return Unlimited
 	}
 	capacity := m.capacity()
+	if isDisk { // much else lies on the disk, so only its free space is known
+		capacity += m.total
+	}
 	return Default(capacity, others(capacity))
 }
 

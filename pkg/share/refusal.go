@@ -16,6 +16,7 @@ import (
 var wording = map[string]struct{ subject, remedy string }{
 	quota.SharedMemory:  {"a node's shared memory", "release objects, delete keys or consume streams"},
 	quota.Spilled:       {"a node's disk tier", "release objects or delete keys"},
+	quota.Disk:          {"a node's disk", "consume or delete durable streams, or end work that has its own packages"},
 	quota.Jobs:          {"a node's unfinished jobs", "wait or stop some"},
 	quota.AsyncCalls:    {"a node's unfinished asynchronous calls", "try again later"},
 	quota.ActorMessages: {"actors' stored messages", "discard dead letters or delete actors"},

@@ -36,6 +36,8 @@ func Level(sizes map[yr.Tenant]int64, capacity int64) int64 {
 type Shares struct {
 	Quotas    *quota.Ledger // may be nil
 	ByDefault func() bool   // reports whether a tenant without a quota has a default share
+	// OfFiles reports whether it also has one of the disk, and pays for the results of asynchronous calls. It may be nil.
+	OfFiles func() bool
 
 	mu     sync.Mutex
 	meters []*Meter
@@ -44,6 +46,11 @@ type Shares struct {
 // HasDefault reports whether default shares apply to a tenant. They never do to the operator's own tenant.
 func (s *Shares) HasDefault(tenant yr.Tenant) bool {
 	return s != nil && payer(tenant) != yr.DefaultTenant && s.ByDefault()
+}
+
+// CountsFiles is HasDefault for what OfFiles covers.
+func (s *Shares) CountsFiles(tenant yr.Tenant) bool {
+	return s.HasDefault(tenant) && s.OfFiles != nil && s.OfFiles()
 }
 
 // Meter adds a meter for an amount of package quota. capacity returns the limit of all tenants together, in bytes or

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/disk"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/yr"
 	"yr/stream"
@@ -40,10 +41,12 @@ const (
 // Options configure a Journal.
 type Options struct {
 	Dir      string
-	FileSize int64       // 0: DefaultFileSize
-	Space    *space.Disk // the disk of Dir; may be nil
+	FileSize int64        // 0: DefaultFileSize
+	Space    *space.Disk  // the disk of Dir; may be nil
+	Shares   *share.Meter // of that disk; may be nil
 	// Synced is told that everything up to an element is on disk, or why nothing is
-	// written now. With both, the disk is low and producers must pause. Called by the journal's goroutine.
+	// written now. With both, the disk is low or the tenant has used its share, and producers must pause.
+	// Called by the journal's goroutine.
 	Synced func(k stream.Key, last uint64, err error)
 }
 
@@ -83,6 +86,7 @@ type log struct {
 	removed bool
 
 	files  []file // oldest first; the last one is written to
+	billed int64  // what Options.Shares has counted of them
 	usable bool   // the last file takes more records, also while it is closed
 	begun  int64  // its size before the first of them
 	open   *os.File
@@ -94,6 +98,7 @@ type log struct {
 type file struct {
 	name string
 	last uint64 // id of its last element
+	size int64
 }
 
 // New returns a journal that writes nothing until Open.
@@ -231,13 +236,15 @@ func (j *Journal) commit(l *log, closing bool) {
 		delete(j.unmarked, l)
 		delete(j.active, l)
 		_ = RemoveDirectory(l.dir)
+		l.files = nil
+		j.bill(l)
 		return
 	}
 	if len(l.unsure) > 0 {
 		batch = append(l.unsure, batch...)
 		l.unsure = nil
 	}
-	if l.size > j.opt.FileSize {
+	if l.size > j.opt.FileSize || l.isConsumed(given) && j.opt.Shares.Room(l.key.Tenant) <= 0 {
 		l.release()
 	}
 	err := l.write(batch, last, state)
@@ -250,6 +257,7 @@ func (j *Journal) commit(l *log, closing bool) {
 		return
 	}
 	l.trim(given)
+	j.bill(l)
 	j.noteWrite(l)
 	j.mu.Lock()
 	if cap(batch) <= keepBuffer && l.spare == nil {
@@ -270,6 +278,9 @@ func (j *Journal) commit(l *log, closing bool) {
 // acknowledgments free its files.
 func (j *Journal) reportSynced(l *log, written int) {
 	err := j.opt.Space.AdmitFiles(int64(written))
+	if err == nil {
+		err = j.checkShare(l.key.Tenant)
+	}
 	l.paused = err != nil
 	if l.recheck != nil {
 		l.recheck.Stop()
@@ -312,7 +323,7 @@ func (l *log) write(batch []byte, last uint64, state []byte) error {
 		return err
 	}
 	l.size += int64(len(batch))
-	l.files[len(l.files)-1].last = last
+	l.files[len(l.files)-1].last, l.files[len(l.files)-1].size = last, l.size
 	return nil
 }
 

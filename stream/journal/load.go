@@ -129,6 +129,7 @@ func (j *Journal) load(dir string, known func([]byte) (stream.Key, bool), each f
 		l.last = marked
 	}
 	l.upTo = l.last
+	j.bill(l)
 	return nil
 }
 
@@ -152,6 +153,7 @@ func (l *log) scan(i int, f func(r stream.Record, whole bool)) error {
 	if err != nil {
 		return err
 	}
+	l.files[i].size = int64(len(b))
 	for {
 		r, whole, rest, _, ok := next(b)
 		if !ok {

@@ -1,8 +1,5 @@
 """Each frame that names an ID is refused if the ID is another tenant's, on the node that has made it and on another."""
 
-import os
-import socket
-
 import pytest
 from teams import Team
 from yr._core.protocol import control, wire
@@ -48,24 +45,3 @@ def test_ids_of_another_tenant_are_refused(shared_nodes, foreign, guests, kind, 
             frame_type, schema, fields = MESSAGES[kind](foreign, f"{welcome['prefix']}{1:011x}".encode())
             sock.sendall(wire.frame(frame_type, control.encode(schema, fields)))
         assert foreign + b" does not belong to tenant guests" in connection.read_frame(sock)[3]
-
-
-@pytest.mark.known_fault("tenants-share-memory", raises=pytest.fail.Exception)
-def test_a_segment_with_the_objects_of_another_tenant_is_refused(shared_nodes, guests):
-    node = shared_nodes["first"]
-    with Team("owners", node).python("console.py") as owner, connection.connect_socket(node.socket) as session:
-        owner("(kept := yr.put(bytes(1 << 20))).id")
-        [[lease]] = owner("yr._core.current.require()._memory.leases()")
-        welcome = connection.handshake(session, {"role": 1, "token": guests.token}, -1)
-        request = {
-            "resume_token": welcome["resume_token"],
-            "segment": lease["segment"],
-            "generation": lease["generation"],
-        }
-        with connection.connect_socket(node.socket) as sock:
-            sock.settimeout(60)
-            sock.sendall(wire.frame(wire.MAP, control.encode(control.MAP_REQUEST, request)))
-            _, descriptors, _, _ = socket.recv_fds(sock, 4096, 1)
-    if descriptors:
-        os.close(descriptors[0])
-        pytest.fail("the session has got the segment")

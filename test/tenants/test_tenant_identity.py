@@ -1,5 +1,6 @@
 """A tenant's programs and workers act as that tenant, also after faults."""
 
+import contextlib
 import json
 import os
 import signal
@@ -103,51 +104,47 @@ def test_ids_keep_their_tenant_through_crashes_and_the_departure_of_their_node(t
 
 
 @pytest.mark.long
-@pytest.mark.known_fault("object-of-lost-node-has-no-tenant", raises=pytest.fail.Exception)
 def test_the_copy_of_an_object_keeps_its_tenant_when_its_node_is_lost(tmp_path):
     with two_nodes(tmp_path) as nodes:
         first, second = nodes.values()
         shop, lab, operator = Team("shop", first), Team("lab", first), Team("default", first)
         operator.token = first.token
         with shop.python("console.py", node=second) as maker, operator.python("console.py") as reader:
-            [id] = maker("(kept := yr.put('order' * 100_000)).id")
+            [[id, _]] = maker("(kept := yr.put('order' * 100_000)).id, yr.kv_write('flush', b'1')")
             assert reader(f"yr.get(held := ObjectRef({id!r}))[:5]") == ["order"]  # the first node now has a copy
             second.power_off()
             until(lambda: "unreachable" in first.yr("nodes"))
             first.yr("give-up", "second")
             until(lambda: "lost" in first.yr("nodes"))
             with lab.python("console.py") as other_team:
-                if other_team(f"read({id!r})[:5]") == ["order"]:
-                    pytest.fail("another tenant reads the object")
+                assert "there is no object" in other_team(f"read({id!r})[:5]")
 
 
-@pytest.fixture
-def silent_node(tmp_path):
-    """Yield a tenant's connected console, the ID of an object on another node, and that node's paused daemon."""
-    with two_nodes(tmp_path) as nodes:
-        shop = Team("shop", nodes["first"])
-        with shop.python("console.py", node=nodes["second"]) as maker, shop.python("console.py") as reader:
-            [id] = maker("(kept := yr.put('order')).id")
-            assert reader("1") == [1]  # it has connected
-            daemon = pause(nodes["second"].daemon())
-            try:
-                yield reader, id, daemon
-            finally:
-                os.kill(daemon, signal.SIGCONT)
-
-
-def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(silent_node):
-    reader, id, daemon = silent_node
-    assert "is not known whether" in reader(f"read({id!r})")
-    os.kill(daemon, signal.SIGCONT)
-    until(lambda: reader(f"read({id!r})") == ["order"], 60)
-
-
-@pytest.mark.long
-@pytest.mark.known_fault("tenant-does-not-wait-for-node", raises=pytest.fail.Exception)
-def test_a_read_waits_for_a_silent_node_until_its_own_timeout(silent_node):
-    reader, id, _ = silent_node
-    error = reader(f"yr.get(ObjectRef({id!r}), 25)")
-    if "421002" in error:
-        pytest.fail(error)
-    assert "timeout" in error.lower()
+def test_work_with_the_ids_of_a_silent_node_waits_for_it_and_delays_nothing_else(tmp_path):
+    with two_nodes(tmp_path) as nodes, contextlib.ExitStack() as stack:
+        shop, lab = Team("shop", nodes["first"]), Team("lab", nodes["first"])
+        maker = stack.enter_context(shop.python("console.py", node=nodes["second"]))
+        colleague, other_team = (stack.enter_context(team.python("console.py")) for team in (shop, lab))
+        [[id, box]] = maker("(kept := yr.put(7)).id, pack(box := Box.options(on(need_order=True)).invoke())")
+        assert maker("yr.get(box.add.invoke(0))") == [1]
+        for program in colleague, other_team:
+            assert program("yr.get((own := Box.options(on('first', need_order=True)).invoke()).add.invoke(0))") == [1]
+        uses = f"""len(uses := [
+            yr.invoke(lambda n: n + 1).options(on('first')).invoke(ObjectRef({id!r})),
+            Box.options(on('first')).invoke([ObjectRef({id!r})]).add.invoke(0),
+            (box := unpack({box!r})).add.invoke(1), box.add.invoke(2),
+            own.add.invoke(ObjectRef({id!r})), own.add.invoke(0),
+        ])""".replace("\n", " ")
+        daemon = pause(nodes["second"].daemon())
+        try:
+            for program in colleague, other_team:
+                assert program(uses) == [6]
+                assert "timeout" in program(f"yr.get(ObjectRef({id!r}), 1)").lower()
+                assert program("yr.get(yr.invoke(lambda: 5).options(on('first')).invoke(), 60)") == [5]
+                assert program("yr.wait(uses, 1, 0)[0]") == [[]]
+        finally:
+            os.kill(daemon, signal.SIGCONT)
+        assert colleague(f"yr.get(uses, 60), read({id!r})") == [[[8, 2, 2, 3, 2, 3], 7]]
+        for i in range(5):
+            assert FOREIGN in other_team(f"yr.get(uses[{i}], 60)")
+        assert other_team("yr.get(uses[5], 60)") == [2]

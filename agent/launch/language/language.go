@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"runtime"
 
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -69,6 +70,10 @@ type Host struct {
 
 	// Do runs f with the workers' rights to files, which Install, Tidy, Program and the function of Go already have.
 	Do func(f func() error) error
+
+	// Tenant pays for installed packages in Disk, which is nil for the node's own account.
+	Tenant yr.Tenant
+	Disk   *share.Meter
 
 	// Go runs f in a goroutine that the launcher waits for when it closes.
 	Go func(f func())

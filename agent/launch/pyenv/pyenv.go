@@ -27,6 +27,7 @@ import (
 	"yr/agent/launch/language"
 	"yr/pkg/pins"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/userns"
 	"yr/pkg/yr"
@@ -52,6 +53,9 @@ type Options struct {
 	MaxIdle  time.Duration // unused ones go after this; 0: DefaultMaxIdle
 	Env      []string      // for pip and conda, as in os.Environ
 	Space    *space.Disk   // the disk of Dir; may be nil
+
+	Tenant yr.Tenant    // pays for the environments in Shares
+	Shares *share.Meter // of the disk; may be nil
 
 	SDKVersion string // of the SDK that the node gives to its workers
 
@@ -105,6 +109,8 @@ func (e *Environment) Close() {
 // Store is the environments of a machine. Its methods are safe for concurrent use.
 type Store struct {
 	opt Options
+
+	counting sync.Mutex // keeps an older count from replacing a newer one
 
 	mu     sync.Mutex
 	making map[string]*making // by key
@@ -259,6 +265,10 @@ func (s *Store) make(ctx context.Context, key string, want Want, tell func(strin
 		e.Close()
 		return nil
 	}
+	if err := s.admit(); err != nil {
+		return err
+	}
+	defer s.Count()
 	return s.create(ctx, key, want, tell)
 }
 

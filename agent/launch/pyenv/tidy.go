@@ -10,11 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/userns"
+	"yr/pkg/yr"
 )
 
 // Tidy removes what was left half-made, what was not used for long, and, the longest
 // unused first, what is more than there may be. It never waits for a lock.
 func (s *Store) Tidy() {
+	s.tidy(0)
+	s.Count()
+}
+
+// tidy also removes unused environments until it has freed wanted bytes.
+func (s *Store) tidy(wanted int64) {
 	entries, err := os.ReadDir(s.opt.Dir)
 	if err != nil {
 		return
@@ -45,10 +52,38 @@ func (s *Store) Tidy() {
 	}
 	slices.SortFunc(unused, func(a, b resident) int { return a.used.Compare(b.used) })
 	for _, r := range unused {
-		if (bytes > s.opt.MaxBytes || time.Since(r.used) > s.opt.MaxIdle) && s.remove(r) {
-			bytes -= r.bytes
+		if (wanted > 0 || bytes > s.opt.MaxBytes || time.Since(r.used) > s.opt.MaxIdle) && s.remove(r) {
+			bytes, wanted = bytes-r.bytes, wanted-r.bytes
 		}
 	}
+}
+
+// Count tells Options.Shares how large the environments are.
+func (s *Store) Count() {
+	if s.opt.Shares == nil {
+		return
+	}
+	s.counting.Lock()
+	defer s.counting.Unlock()
+	entries, _ := os.ReadDir(s.opt.Dir)
+	var bytes int64
+	for _, e := range entries {
+		if e.IsDir() {
+			bytes += max(0, s.resident("", e.Name()).bytes)
+		}
+	}
+	s.opt.Shares.SetMeasured(s.opt.Tenant, bytes)
+}
+
+// admit refuses a new environment while those in use and the tenant's other files fill its share. The size of an
+// environment is known only afterwards, so the last one may exceed the share.
+func (s *Store) admit() error {
+	s.Count()
+	if room := s.opt.Shares.Room(s.opt.Tenant); room <= 0 {
+		s.tidy(1 - room)
+		s.Count()
+	}
+	return yr.Wrap("make an environment", yr.DiskFull, s.opt.Shares.Admit(s.opt.Tenant, 1))
 }
 
 // resident is an environment as Tidy sees it.

@@ -79,8 +79,11 @@ func (p *Python) Open(h language.Host) {
 	p.env = h.Env
 	p.fallback = p.interpreters()
 	p.opt.Packages.Env, p.opt.Packages.Run = language.FormatEnv(h.Env), h.Run
-	p.opt.Packages.Do = h.Do
+	p.opt.Packages.Do, p.opt.Packages.Tenant, p.opt.Packages.Shares = h.Do, h.Tenant, h.Disk
 	p.packages = pyenv.New(p.opt.Packages)
+	if h.Disk != nil { // nothing waits for the count, because a tenant can make a read in its folder block
+		go func() { _ = h.Do(func() error { p.packages.Count(); return nil }) }()
+	}
 }
 
 func (p *Python) interpreters() []string {

@@ -13,8 +13,8 @@ from yr.object_ref import ObjectRef
 
 @yr.instance(cpu=300, memory=128)
 class Box:
-    def __init__(self):
-        self.items = []
+    def __init__(self, items=()):
+        self.items = list(items)
 
     def add(self, item):
         self.items.append(item)

@@ -8,6 +8,8 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/share"
+	"yr/pkg/yr"
 	"yr/workloads/ownership"
 )
 
@@ -36,20 +38,30 @@ func (s Store) Begin(ctx context.Context, r *functions.AsyncResult, longest time
 	if err != nil {
 		return err
 	}
-	return s.write(ctx, record{*r, lease, true}, longest+functions.ResultRetention, request...)
-}
-
-// End stores the response.
-func (s Store) End(ctx context.Context, r *functions.AsyncResult) error {
-	return s.write(ctx, record{AsyncResult: *r}, functions.ResultRetention)
-}
-
-func (s Store) write(ctx context.Context, r record, ttl time.Duration, more ...durable.Write) error {
-	value, err := json.Marshal(r)
+	write, err := record{*r, lease, true}.write(longest + functions.ResultRetention)
 	if err == nil {
-		_, err = s.Records.Apply(ctx, durable.Txn{Do: append(more, durable.Write{Key: prefix + r.ID, Value: value, TTL: ttl})})
+		_, err = s.Records.Apply(ctx, durable.Txn{Do: append(request, write)})
 	}
 	return err
+}
+
+// End stores the response. A tenant that pays for it does so as long as it is kept.
+func (s Store) End(ctx context.Context, tenant yr.Tenant, r *functions.AsyncResult) error {
+	write, err := record{AsyncResult: *r}.write(functions.ResultRetention)
+	writes := []durable.Write{write}
+	if s.Member.Shares.CountsFiles(tenant) {
+		charge := share.ChargeKey(share.AsyncResult, tenant, r.ID, int64(len(write.Value)))
+		writes = append(writes, durable.Write{Key: charge, TTL: write.TTL})
+	}
+	if err == nil {
+		_, err = s.Records.Apply(ctx, durable.Txn{Do: writes})
+	}
+	return err
+}
+
+func (r record) write(ttl time.Duration) (durable.Write, error) {
+	value, err := json.Marshal(r)
+	return durable.Write{Key: prefix + r.ID, Value: value, TTL: ttl}, err
 }
 
 // Get returns a result, or nil if there is none. A call accepted by an older release counts as failed once its node is gone.
