@@ -15,6 +15,7 @@ import (
 	"yr/gateway/client/apps"
 	"yr/gateway/httpapi"
 	"yr/pkg/durable"
+	"yr/pkg/share"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
@@ -158,6 +159,7 @@ func (r *removal) records(ctx context.Context) (found []string, _ error) {
 		"applications/data/secrets/" + plain, "applications/data/snapshots/" + plain, "applications/data/attempts/" + plain,
 		"sandbox-sets/" + plain, "sandbox-files/" + plain,
 		"services/histories/" + urn, "services/contexts/" + urn, "services/turns/" + urn,
+		share.ChargesPrefix + share.AsyncResult + escaped,
 	} {
 		keys, err := r.firstKeys(ctx, prefix)
 		if err != nil {
