@@ -30,6 +30,19 @@ fi
 [ -d /var/lib/yuanrong ] || install -d -o yuanrong -g yuanrong -m 700 /var/lib/yuanrong
 [ -d /var/log/yuanrong ] || install -d -o yuanrong -g yuanrong -m 755 /var/log/yuanrong
 
+# Landlock lets tenants read all of /etc or only single entries, which they lose when DHCP or useradd replaces one. So the
+# settings and their secrets lie outside /etc, and a link keeps their paths. A move would break mounts and relative links.
+settings=/var/lib/yuanrong-config
+if [ -d /etc/yuanrong ] && [ ! -L /etc/yuanrong ] && ! grep -q ' /etc/yuanrong[ /]' /proc/self/mounts &&
+  [ -z "$(find /etc/yuanrong -lname '*../*')" ]; then
+  [ -d $settings ] || mkdir -m 700 $settings
+  cp -a --remove-destination /etc/yuanrong/. $settings
+  sync -f $settings
+  rm -r /etc/yuanrong
+  ln -s $settings /etc/yuanrong
+  [ -n "$first" ] || echo "yr: /etc/yuanrong is now a link to $settings. Add that folder to your backups of /etc." >&2
+fi
+
 # Where the system's Python looks for packages depends on the distribution and the version.
 site=$(/usr/bin/python3 -Ic 'import os, site; print(next(p for p in site.getsitepackages() if "/local/" not in p and os.path.isdir(p)))')
 echo /usr/lib/yr/python >"$site/yr.pth"

@@ -61,7 +61,7 @@ def test_install_run_upgrade_and_remove(sh, kind):
         until(lambda: sh("yr health"))
         return sh("systemctl show -P MainPID yuanrong")
 
-    sh("rm -rf /etc/yuanrong /var/lib/yuanrong /var/log/yuanrong; id ada || useradd -m ada")
+    sh("rm -rf /etc/yuanrong /var/lib/yuanrong* /var/log/yuanrong; id ada || useradd -m ada")
     sh(install)
     assert sh("systemctl is-active yuanrong || true") == "inactive\n", "nobody has said yet whether it is a master"
     assert python(FIRST_PROGRAM, "ada") == SQUARES
@@ -85,6 +85,7 @@ def test_install_run_upgrade_and_remove(sh, kind):
     assert "\nedition" not in sh("cat /etc/yuanrong/config.toml"), "an upgrade does not add the line"
     assert ready() != first
     assert "# mine" in sh("cat /etc/yuanrong/service.env")
+    assert sh("readlink /etc/yuanrong") == "/var/lib/yuanrong-config\n"
     assert "invoice for 7" in python(result_of(task), "ada")
     assert python(STORE, "ada").strip() in sh("yr tasks list")
 
