@@ -59,7 +59,7 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 func (d *Daemon) containerCheck() func(context.Context) []yr.Finding {
 	if d.launcher != nil && d.plan.Settings.Data == nil {
 		return func(ctx context.Context) []yr.Finding {
-			return append(d.launcher.CheckContainers(ctx), d.protectionFinding())
+			return append(d.launcher.CheckContainers(ctx), d.protectionFindings()...)
 		}
 	}
 	return nil

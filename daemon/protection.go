@@ -3,14 +3,20 @@ package daemon
 // Says what tenants' plain workers are kept from. agent/launch/account.go applies it.
 
 import (
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"yr/agent/launch"
 	"yr/agent/launch/language"
 	"yr/agent/launch/protect"
+	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/edition"
 	"yr/pkg/packages"
@@ -43,8 +49,13 @@ func (d *Daemon) tenantOptions(env []string, sdk string) (launch.Tenants, error)
 			return method
 		}),
 		Dir: filepath.Join(s.DataDir, tenantsDir), CodeDir: filepath.Join(s.DataDir, datadir.CodeDir, packages.TenantsFolder),
-		Env:    tenantEnv(env, s),
-		Hidden: d.privatePaths, Readable: s.Protection.ReadableDirs, Writable: s.Protection.WritableDirs,
+		Env: tenantEnv(env, s),
+		Hidden: func() []string {
+			method, _ := choose()
+			return d.privatePaths(method)
+		},
+		Readable: s.Protection.ReadableDirs, Writable: s.Protection.WritableDirs,
+		Groups: s.Protection.Groups, ExclusiveIDs: d.edition.applies(edition.TenantUserIds), Removed: d.lastRemoval,
 		SDK: sdk, Boot: bootID(),
 		Disk: func() *share.Meter { return d.diskShares },
 		Languages: func(cacheDir, sdk string) []language.Language {
@@ -56,17 +67,57 @@ func (d *Daemon) tenantOptions(env []string, sdk string) (launch.Tenants, error)
 }
 
 // privatePaths lists the places that have the node's credentials, or data of any tenant.
-func (d *Daemon) privatePaths() []string {
+func (d *Daemon) privatePaths(method protect.Method) []string {
 	dir, s, current := d.plan.Dir, &d.plan.Settings, d.settings.get()
 	paths := []string{
 		s.DataDir, dir.Logs(), dir.Run(), dir.SocketDir(), filepath.Dir(dir.TenantSocketDir("")), filepath.Dir(dir.Config()),
 		s.Packages.Dir, s.WorkerEnv["YR_APPS_DIR"], d.settings.own.Backups.Dir, current.Backups.Dir, current.SecondLevel.Dir,
 		filepath.Join(s.Spill.Dir, spillDir), filepath.Join(s.Spill.SharedDir, spillDir),
 		s.TLS.KeyFile, s.EtcdTLS.KeyFile, s.FrontendTLS.KeyFile, s.MetaTLS.KeyFile,
-		"/etc/yuanrong", "/run/secrets", "/var/run/secrets",
+		"/run/secrets", "/var/run/secrets",
 		os.Getenv("CREDENTIALS_DIRECTORY"), os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"),
 	}
+	// Landlock could hide this folder only by granting /etc entry by entry, which is not worth it without a secret.
+	if dir := filepath.Dir(config.DefaultFile); method != protect.Landlock || !hasNoSecrets(dir) {
+		paths = append(paths, dir)
+	}
 	return slices.Concat(paths, s.Protection.HiddenPaths, d.earlierSessions())
+}
+
+// hasNoSecrets reports whether dir is a real folder in which the node's user can read nothing but a configuration that is
+// for all users and has no credential. Links do not count, because hiding a link does not hide its target.
+func hasNoSecrets(dir string) bool {
+	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		switch {
+		case path == dir && (e == nil || !e.IsDir()):
+			return fs.ErrInvalid
+		case e.IsDir() && unix.Access(path, unix.X_OK) != nil:
+			return fs.SkipDir
+		case e.IsDir():
+			return err
+		case e.Type() == fs.ModeSymlink || unix.Access(path, unix.R_OK) != nil || isPublicConfig(path):
+			return nil
+		}
+		return fs.ErrExist
+	}) == nil
+}
+
+func isPublicConfig(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil || path != config.DefaultFile || info.Mode()&0o004 == 0 {
+		return false
+	}
+	folder, noFolder := os.Stat(filepath.Dir(path))
+	text, err := os.ReadFile(path)
+	return noFolder == nil && folder.Mode()&0o001 != 0 && err == nil && !config.MayHoldCredential(string(text))
+}
+
+// lastRemoval returns when the last tenant of a name was removed. It reads the file, because a removal that is being
+// applied holds the lock of d.removals while it waits for workers.
+func (d *Daemon) lastRemoval(tenant yr.Tenant) time.Time {
+	stored := tenantRemovals{d: d}
+	stored.load()
+	return stored.applied.Times[tenant]
 }
 
 // earlierSessions lists the directories of the other sessions in this node's prefix.
@@ -94,15 +145,18 @@ func (d *Daemon) lendToTenant(h *wirepb.Hello) {
 	}
 }
 
-// protectionFinding tells `yr doctor` what keeps tenants apart on this node.
-func (d *Daemon) protectionFinding() yr.Finding {
+// protectionFindings tell `yr doctor` what keeps tenants apart on this node.
+func (d *Daemon) protectionFindings() []yr.Finding {
 	s := &d.plan.Settings
 	switch {
 	case s.Containers.IsolateTenants:
-		return yr.Finding{Check: protect.Check, Found: "every worker runs in a container"}
+		return []yr.Finding{{Check: protect.Check, Found: "every worker runs in a container"}}
 	case !s.Overrides(edition.TenantFiles) && !d.edition.Current().Has(edition.TenantFiles):
-		return yr.Finding{Check: protect.Check, Found: "every plain worker can read the cluster's token and all tenants' files, " +
-			`until the cluster has edition 0.5 or values.tenants.protection is "auto"`}
+		return []yr.Finding{{Check: protect.Check, Found: "every plain worker can read the cluster's token and all tenants' files, " +
+			`until the cluster has edition 0.5 or values.tenants.protection is "auto"`}}
 	}
-	return protect.Describe(s.Protection.Method)
+	method, _ := protect.Choose(s.Protection.Method)
+	return slices.Concat([]yr.Finding{protect.Describe(s.Protection.Method)},
+		protect.CheckHidden(method, d.privatePaths(method), s.Protection.HiddenPaths),
+		protect.CheckGroups(method, slices.Concat(slices.Collect(maps.Values(s.Protection.Groups))...)))
 }

@@ -37,6 +37,11 @@ type Tenants struct {
 	Hidden             func() []string
 	Readable, Writable []string // for all tenants
 
+	// These matter only where tenants have their own user IDs. See protect.Claim.
+	Groups       map[yr.Tenant][]string
+	ExclusiveIDs func() bool
+	Removed      func(yr.Tenant) time.Time
+
 	// Languages returns new languages that keep their files in cacheDir. SDK is the Python SDK that they get a copy of.
 	Languages func(cacheDir, sdk string) []language.Language
 	SDK       string
@@ -66,11 +71,13 @@ type account struct {
 	folders   tenantFolders
 	tmp       string
 
+	javaOptions []string // tell a JVM the home and the temporary folder
+
 	mu      sync.Mutex // held while it is opened or gets another view; before Launcher.mu
 	checked time.Time  // when the view was last compared with the files
 
-	hidden  []string         // the view's hidden paths; guarded by mu
-	targets []protect.Target // where they led before that comparison; guarded by mu
+	targets []protect.Target   // where the hidden paths led before that comparison; guarded by mu
+	etc     protect.EtcVersion // the version that its /etc has at least; guarded by mu
 }
 
 // do runs f with the account's rights to files.
@@ -130,10 +137,12 @@ func (l *Launcher) account(tenant yr.Tenant, lent ...string) (*account, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var err error
-	if time.Since(a.checked) >= viewLife || len(lent) > 0 || !slices.Equal(protect.Targets(a.hidden), a.targets) {
-		err = l.refresh(a, lent)
+	hidden := l.opt.Tenants.Hidden()
+	if time.Since(a.checked) >= viewLife || len(lent) > 0 || !slices.Equal(protect.Targets(hidden), a.targets) {
+		err = l.refresh(a, hidden, lent)
 	}
 	if err == nil {
+		l.syncEtcOf(a)
 		err = a.view.Load().Cover() // also if nothing seems changed, because a new file can get the old one's inode
 	}
 	if err != nil {
@@ -160,11 +169,11 @@ func (l *Launcher) enterAccount(w *worker) error {
 }
 
 // refresh opens an account if necessary, and brings its folders and its view up to date. a.mu is held.
-func (l *Launcher) refresh(a *account, lent []string) (err error) {
+func (l *Launcher) refresh(a *account, hidden, lent []string) (err error) {
 	o := &l.opt.Tenants
 	if !a.isOpen.Load() {
 		err = l.openAccount(a)
-		l.watchHidden()
+		l.watchMachine()
 	} else {
 		err = l.makeFolders(a)
 	}
@@ -181,7 +190,6 @@ func (l *Launcher) refresh(a *account, lent []string) (err error) {
 	binary, _ := os.Executable()
 	beside := filepath.Dir(binary)
 	ofNode := protect.Resolve(filepath.Dir(socket), beside+"/cpp/sdk", beside+"/java", a.env["PYTHONUSERBASE"]+"/lib")
-	hidden := o.Hidden()
 	targets := protect.Targets(hidden)
 	view, err := protect.NewView(protect.Rules{
 		Method: o.Method(), User: a.user, Hidden: hidden, Logs: a.folders.logs,
@@ -194,7 +202,7 @@ func (l *Launcher) refresh(a *account, lent []string) (err error) {
 		}
 		a.view.Store(view)
 		a.isOpen.Store(true)
-		a.checked, a.hidden, a.targets = time.Now(), hidden, targets
+		a.checked, a.targets = time.Now(), targets
 	}
 	return err
 }
@@ -218,23 +226,44 @@ func (l *Launcher) liveViews() (views []*protect.View) {
 	return views
 }
 
-// watchHidden keeps the hidden paths covered for running workers, from the time when a tenant has had a user ID.
-func (l *Launcher) watchHidden() {
-	o := &l.opt.Tenants
-	users := filepath.Join(o.Dir, usersDir)
-	if _, err := os.Stat(users); err != nil || o.Hidden == nil {
+// syncEtcOf lets a new worker see all earlier changes of the machine's /etc. a.mu is held.
+func (l *Launcher) syncEtcOf(a *account) {
+	if a.user.Etc == "" {
 		return
 	}
-	cover := func(targets []protect.Target) {
-		if err := protect.CoverRunning(targets, l.liveViews(), users); err != nil {
+	if current := protect.CurrentEtc(); current != a.etc {
+		a.etc = current
+		l.syncEtc(a.user.Etc, a.targets)
+	}
+}
+
+// syncEtc only warns, because a full disk must not keep work from running.
+func (l *Launcher) syncEtc(dir string, hidden []protect.Target) {
+	if err := protect.SyncEtc(dir, hidden); err != nil {
+		l.opt.Log.Warn().Err(err).Msg("a tenant's workers may miss new users and new files of /etc")
+	}
+}
+
+// watchMachine keeps the hidden paths covered and /etc current for running workers, from the time when a tenant has
+// had a user ID.
+func (l *Launcher) watchMachine() {
+	o := &l.opt.Tenants
+	if _, err := os.Stat(l.usersDir()); err != nil || o.Hidden == nil {
+		return
+	}
+	follow := func(targets []protect.Target) {
+		if err := protect.CoverRunning(targets, l.liveViews(), l.usersDir()); err != nil {
 			l.opt.Log.Error().Err(err).Msg("running workers of tenants may read a hidden path; restart the node to end them")
+		}
+		for _, dir := range l.inEachAccount(etcFolder) {
+			l.syncEtc(dir, targets)
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.watchesHidden && !l.closed && l.ctx != nil {
-		l.watchesHidden = true
-		l.running.Go(func() { protect.Watch(l.ctx, o.Hidden, cover) })
+	if !l.watchesMachine && !l.closed && l.ctx != nil {
+		l.watchesMachine = true
+		l.running.Go(func() { protect.Watch(l.ctx, o.Hidden, follow) })
 	}
 }
 
@@ -246,7 +275,7 @@ func (l *Launcher) openLanguages(a *account, languages []language.Language) {
 	}
 	for _, speaks := range languages {
 		speaks.Open(language.Host{
-			Env: a.env, Do: a.do,
+			Env: a.env, JavaOptions: a.javaOptions, Do: a.do,
 			Run:    func(ctx context.Context, cmd *exec.Cmd) error { return l.run(ctx, a.view.Load(), cmd) },
 			Tenant: a.tenant, Disk: disk,
 			Go: func(f func()) {

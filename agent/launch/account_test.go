@@ -36,6 +36,7 @@ func protectedFixture(t testing.TB, method protect.Method, edit ...func(*Options
 		o.Tenants = Tenants{
 			Separated: func() bool { return true }, Method: func() protect.Method { return method },
 			Dir: dir + "/tenants", CodeDir: dir + "/code", Env: o.Env, SDK: testSDK(t),
+			ExclusiveIDs: func() bool { return true }, Removed: func(yr.Tenant) time.Time { return time.Time{} },
 			Hidden: func() []string { return []string{dir} },
 			Languages: func(_, sdk string) []language.Language {
 				return []language.Language{python.New(python.Options{SDKDir: sdk, Interpreter: python3(t)}), program.New("program")}

@@ -4,7 +4,6 @@ package launch
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -25,9 +24,9 @@ import (
 )
 
 const (
-	homeFolder = "home"
-	tmpLink    = "tmp"    // leads from the account's folder to its $TMPDIR, whose path must be short enough for sockets
-	usersDir   = ".users" // in Tenants.Dir; no tenant has this name
+	homeFolder  = "home"
+	etcFolder   = "etc"
+	usersFolder = ".users" // in Tenants.Dir; no tenant has this name
 )
 
 // tenantFolders are in parents that only the daemon can write.
@@ -62,18 +61,40 @@ func (l *Launcher) foldersOf(tenant yr.Tenant) tenantFolders {
 	}
 }
 
-func (l *Launcher) userOf(tenant yr.Tenant) (protect.User, error) {
-	if l.opt.Tenants.Method() != protect.Users {
-		return protect.User{}, nil
+// inEachAccount returns the path that a name has in the folder of each account.
+func (l *Launcher) inEachAccount(name string) (paths []string) {
+	entries, _ := os.ReadDir(l.opt.Tenants.Dir) // it is missing until the first account
+	for _, e := range entries {
+		paths = append(paths, filepath.Join(l.opt.Tenants.Dir, e.Name(), name))
 	}
-	return protect.ClaimUser(filepath.Join(l.opt.Tenants.Dir, usersDir), folderName(tenant))
+	return paths
+}
+
+func (l *Launcher) usersDir() string { return filepath.Join(l.opt.Tenants.Dir, usersFolder) }
+
+// claimUser gives an account its user, if tenants have their own.
+func (l *Launcher) claimUser(a *account) (err error) {
+	o := &l.opt.Tenants
+	if o.Method() != protect.Users {
+		return nil
+	}
+	a.user, err = protect.Claim{
+		Dir: l.usersDir(), Tenant: folderName(a.tenant), Groups: o.Groups[a.tenant],
+		Exclusive: o.ExclusiveIDs(), Removed: o.Removed(a.tenant), Lasting: a.folders.lasting,
+	}.User()
+	if err != nil {
+		return err
+	}
+	name := "yr-" + folderName(a.tenant)
+	a.env["USER"], a.env["LOGNAME"], a.user.Etc = name, name, filepath.Join(a.folders.account, etcFolder)
+	return a.user.MakeEtc(name, a.folders.home, protect.Targets(o.Hidden()))
 }
 
 // openAccount sets the fields of an account that never change.
-func (l *Launcher) openAccount(a *account) (err error) {
+func (l *Launcher) openAccount(a *account) error {
 	o := &l.opt.Tenants
 	a.folders, a.env = l.foldersOf(a.tenant), language.ParseEnv(o.Env)
-	if a.user, err = l.userOf(a.tenant); err != nil {
+	if err := l.claimUser(a); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(a.folders.account, 0o700); err != nil {
@@ -90,13 +111,6 @@ func (l *Launcher) openAccount(a *account) (err error) {
 	}
 	if o.Method() != protect.None {
 		a.moveHome()
-	}
-	if o.Method() == protect.Users {
-		name := "yr-" + folderName(a.tenant)
-		a.env["USER"], a.env["LOGNAME"], a.user.Passwd = name, name, filepath.Join(a.folders.account, "passwd")
-		if err := a.user.WritePasswd(name, a.folders.home); err != nil {
-			return err
-		}
 	}
 	sdk, err := l.copySDK(a)
 	if err == nil {
@@ -115,23 +129,7 @@ func (a *account) moveHome() {
 		return strings.HasPrefix(name, "XDG_") || slices.Contains(scratch, name)
 	})
 	a.env["HOME"], a.env["TMPDIR"] = a.folders.home, a.tmp
-}
-
-// chooseTmp keeps the temporary folder of an earlier daemon, whose workers may still run.
-func (a *account) chooseTmp() error {
-	link := filepath.Join(a.folders.account, tmpLink)
-	a.tmp, _ = os.Readlink(link)
-	if a.ownsTmp() {
-		return nil
-	}
-	a.tmp = filepath.Join(os.TempDir(), "yr-"+strings.ToLower(rand.Text()[:10]))
-	_ = os.Remove(link)
-	return os.Symlink(a.tmp, link)
-}
-
-func (a *account) ownsTmp() bool {
-	info, err := os.Lstat(a.tmp)
-	return err == nil && info.IsDir() && a.user.Owns(info)
+	a.javaOptions = []string{"-Duser.home=" + a.folders.home, "-Djava.io.tmpdir=" + a.tmp} // a JVM ignores both variables
 }
 
 // makeFolders creates the folders that are missing, and gives the tenant those that another user has.
@@ -148,13 +146,8 @@ func (l *Launcher) makeFolders(a *account) error {
 			return fmt.Errorf("give it %s: %w", dir, err)
 		}
 	}
-	if !a.ownsTmp() {
-		if err := os.Mkdir(a.tmp, 0o700); err != nil {
-			return err
-		}
-		if err := a.user.Give(a.tmp); err != nil {
-			return err
-		}
+	if err := l.makeTmp(a); err != nil {
+		return err
 	}
 	return errors.Join(os.MkdirAll(a.folders.logs, 0o700), unix.Chmod(a.folders.logs, 0o755))
 }
@@ -218,11 +211,8 @@ func (l *Launcher) closeAccounts() {
 	for _, view := range l.liveViews() {
 		view.Close()
 	}
-	entries, _ := os.ReadDir(l.opt.Tenants.Dir)
-	for _, e := range entries {
-		if tmp, err := os.Readlink(filepath.Join(l.opt.Tenants.Dir, e.Name(), tmpLink)); err == nil {
-			_ = removeTree(tmp)
-		}
+	for _, tmp := range l.storedTmps() {
+		_ = l.removeTmp(tmp)
 	}
 }
 
@@ -233,7 +223,7 @@ func (l *Launcher) PrivateDirs(tenant yr.Tenant) []string {
 }
 
 // RemoveTenant ends what is left of a tenant's processes, and deletes its folders and its logs in logDirs. The tenant
-// must get no new workers meanwhile. Its claim to a user ID stays, because the IDs of other tenants depend on it.
+// must get no new workers meanwhile.
 func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs []string, keepLasting bool) (err error) {
 	if !l.mayHaveAccount(tenant) {
 		return nil
@@ -243,12 +233,11 @@ func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs [
 		stored.(*account).view.Load().Close()
 	}
 	f := l.foldersOf(tenant)
-	if _, absent := os.Lstat(f.account); absent == nil { // a tenant that has never run here needs no user ID
-		user, err := l.userOf(tenant)
-		if err == nil {
-			err = user.EndProcesses(ctx)
+	if user, ok := protect.FindUser(l.usersDir(), folderName(tenant)); ok {
+		if err := user.EndProcesses(ctx); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := user.Retire(l.usersDir(), folderName(tenant)); err != nil {
 			return err
 		}
 	}
@@ -259,7 +248,8 @@ func (l *Launcher) RemoveTenant(ctx context.Context, tenant yr.Tenant, logDirs [
 	l.dirs.forgetTenant(tenant)
 	l.opt.Tenants.diskMeter().SetMeasured(tenant, 0)
 	defer l.homes.invalidate()
-	for _, dir := range append(f.writable(), tmp, f.account) {
+	err = l.removeTmp(tmp)
+	for _, dir := range append(f.writable(), f.account) {
 		err = errors.Join(err, removeTree(dir))
 	}
 	for _, dir := range logDirs {

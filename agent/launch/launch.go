@@ -129,11 +129,12 @@ type Launcher struct {
 	spares    []*spare          // the oldest first
 
 	// These are guarded by mu too.
-	views         []weak.Pointer[protect.View] // of all accounts, also replaced ones
-	watchesHidden bool
+	views          []weak.Pointer[protect.View] // of all accounts, also replaced ones
+	watchesMachine bool
 
 	comparer codecopy.Comparer
 	accounts sync.Map // *account by yr.Tenant
+	heldTmps sync.Map // by path, the locked *os.File of each temporary folder of a tenant
 	homes    homeCache
 
 	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
@@ -191,7 +192,10 @@ func (l *Launcher) Open(context.Context) error {
 	l.running.Go(l.sweep)
 	l.running.Go(l.patrol)
 	l.running.Go(l.tendLogs)
-	l.watchHidden() // for the workers of an earlier daemon
+	l.watchMachine() // for the workers of an earlier daemon, like the next lines
+	for _, tmp := range l.storedTmps() {
+		l.holdTmp(tmp)
+	}
 	if l.opt.Memory != nil {
 		l.running.Go(l.watchMemory)
 	}

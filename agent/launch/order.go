@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"yr/agent/launch/language"
+	"yr/agent/launch/protect"
 	"yr/pkg/discovery"
 	"yr/pkg/yr"
 )
@@ -29,6 +31,9 @@ func (l *Launcher) order(w *worker) language.Order {
 	if a.view.Load() != nil {
 		log, otherLogs = filepath.Join(a.folders.logs, filepath.Base(log)), a.folders.home
 	}
+	if a.javaOptions != nil && l.opt.Tenants.Method() == protect.Landlock {
+		a.passJavaOptions(env)
+	}
 	return language.Order{
 		Worker: id, Token: spec.Token, Socket: l.opt.Socket,
 		Out: log + ".out", Err: log + ".err", OtherLogs: otherLogs,
@@ -36,6 +41,14 @@ func (l *Launcher) order(w *worker) language.Order {
 		Env:   env, Dir: spec.Dir, FallbackDir: l.fallbackDir(w),
 		Paths: spec.Replacements.Apply(searchPath(slices.Concat(spec.CodePaths, spec.JobPaths), env)...),
 	}
+}
+
+// passJavaOptions reaches the JVMs that a worker starts itself, which cannot write to /tmp under Landlock. A JVM reports
+// this variable on stderr, so the other methods do without it.
+func (a *account) passJavaOptions(env map[string]string) {
+	const name = "JAVA_TOOL_OPTIONS"
+	quoted := `"` + strings.Join(a.javaOptions, `" "`) + `"`
+	env[name] = strings.TrimSpace(quoted + " " + cmp.Or(env[name], a.env[name]))
 }
 
 // useTenantSocket gives a plain worker its tenant's socket, and tells it which socket that replaces.

@@ -57,6 +57,7 @@ const (
 	ThreadCircles           Rule = "thread-circles"
 	SecondInit              Rule = "second-init"
 	CronPeriod              Rule = "cron-period"
+	TenantUserIds           Rule = "tenant-user-ids"
 )
 
 var table = []Change{
@@ -284,5 +285,10 @@ var table = []Change{
 		Rule: CronPeriod, Scope: Program, Since: "0.6", Option: "`@every 1s`",
 		Old: "a schedule with `@every` and less than a second, such as `0s`, runs every second",
 		New: "a period of less than a second is refused",
+	},
+	{
+		Rule: TenantUserIds, Scope: Cluster, Since: "0.6", Option: "",
+		Old: "a tenant's user ID can lie in SSSD's range, and passes to the next tenant of its name",
+		New: "a new user ID lies above that range, and was never a removed tenant's",
 	},
 }

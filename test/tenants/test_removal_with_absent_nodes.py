@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 from node import YR, Node, pause, until
+from packaged import LANDLOCK_ABI
 from teams import Team
-from test_tenant_files import LANDLOCK_ABI
 
 PROJECT = """
 [tool.yr]

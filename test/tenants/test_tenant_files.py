@@ -6,15 +6,12 @@ All files lie below pytest's temporary folder, which only its owner can enter.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import json
 import os
 import shlex
 import signal
 import site
-import subprocess
 import sys
-import tempfile
 import venv
 from collections.abc import Iterator
 from pathlib import Path
@@ -22,8 +19,8 @@ from typing import Any
 
 import pytest
 from node import Node, pause, until
+from packaged import LANDLOCK_ABI, require
 
-LANDLOCK_ABI = ctypes.CDLL(None).syscall(444, None, 0, 1)
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": "a", "OTEL_EXPORTER_OTLP_HEADERS": "b=c", "DB": "postgres://me:word@db/x"}
 HANDLER = """
 import os
@@ -36,14 +33,6 @@ def visit(event, context):
             seen.append([file.name, file.tell()])
     return seen
 """
-
-
-def require(protection: str) -> None:
-    if protection == "landlock" and LANDLOCK_ABI < 2:
-        pytest.skip("the kernel has no Landlock")
-    as_tenant = ["unshare", "--mount", "setpriv", "--reuid=1912602624", "true"]
-    if protection == "users" and subprocess.run(as_tenant, capture_output=True).returncode != 0:
-        pytest.skip("user IDs for tenants need the machine's root")
 
 
 @pytest.fixture(scope="module", params=["users", "landlock"])
@@ -141,19 +130,6 @@ def test_a_replaced_hidden_file_stays_hidden_while_the_daemon_is_paused(tmp_path
             os.kill(daemon, signal.SIGCONT)
     if seen:
         pytest.fail(f"the worker sees {seen!r}")
-
-
-@pytest.mark.known_fault("successor-reads-tenants-files", raises=pytest.fail.Exception)
-@pytest.mark.parametrize("protection", ["users"], indirect=True)
-def test_a_new_tenant_cannot_read_the_private_files_of_a_removed_one_of_its_name(node: Node) -> None:
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        os.chmod(folder, 0o1777)
-        private = Path(folder, "private")
-        job(node, "former", f"umask 077; echo secret >{private}")
-        assert readable(node, "lab", private) == []
-        node.yr("tenants", "remove", "former", "--yes")
-        if private.exists() and readable(node, "former", private):
-            pytest.fail("the new tenant reads the file")
 
 
 def test_a_service_whose_code_is_in_a_private_folder_is_told_so(node: Node, tmp_path: Path) -> None:

@@ -106,7 +106,7 @@ func (j *Java) Program(ctx context.Context, spec *language.Spec, o *language.Ord
 	crashes := filepath.Join(cmp.Or(o.OtherLogs, filepath.Dir(o.Out)), "exception")
 	_ = os.MkdirAll(crashes, 0o700)
 	options := append(heapOptions(spec.Need, env), "-XX:ErrorFile="+filepath.Join(crashes, "BackTrace_%p.log"))
-	p.Command = c.command(append(options, strings.Fields(env[optionsVariable])...)...)
+	p.Command = c.command(slices.Concat(options, j.accountOptions(env), strings.Fields(env[optionsVariable]))...)
 	p.Hints = c.sharing()
 	p.Env = map[string]string{}
 	for name, value := range spec.Env {
@@ -118,6 +118,14 @@ func (j *Java) Program(ctx context.Context, spec *language.Spec, o *language.Ord
 		p.Env["LC_CTYPE"] = "C.UTF-8" // or the JVM takes names of files and variables for ASCII
 	}
 	return p, nil
+}
+
+// accountOptions leaves out the properties that the user's variables set, because the command line would override those.
+func (j *Java) accountOptions(env map[string]string) []string {
+	return slices.DeleteFunc(slices.Clone(j.host.JavaOptions), func(option string) bool {
+		property, _, _ := strings.Cut(option, "=")
+		return strings.Contains(env["JAVA_TOOL_OPTIONS"]+env["JDK_JAVA_OPTIONS"], property+"=")
+	})
 }
 
 // heapOptions fit the heap into what the worker takes of the node.

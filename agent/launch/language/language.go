@@ -65,6 +65,8 @@ type Matcher interface {
 type Host struct {
 	Env map[string]string // what processes inherit; not to be changed
 
+	JavaOptions []string // what a JVM needs in the workers' account
+
 	// Run runs a command to its end, in a session of its own, and kills all of it when ctx ends.
 	Run func(ctx context.Context, cmd *exec.Cmd) error
 

@@ -4,6 +4,8 @@ package protect
 
 import (
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 
 	"yr/pkg/yr"
@@ -23,9 +25,11 @@ func Describe(setting string) yr.Finding {
 		f.Advice = `set values.tenants.protection to "auto"`
 	case method == Users:
 		f.Found = "each tenant but default has its own user ID, and cannot reach the files and processes of the node or of " +
-			"other tenants; only containers also separate shared memory, loopback ports, command lines and GPUs"
+			"other tenants; only containers also separate shared memory, loopback ports, abstract sockets, command lines and GPUs"
 	case method == Landlock:
-		open := []string{"change permissions", "reach each other's shared memory, loopback ports and GPUs", "use Spawn's ports"}
+		open := []string{
+			"change permissions", "reach each other's shared memory, loopback ports, abstract sockets and GPUs", "use Spawn's ports",
+		}
 		if landlockABI() < abiTruncate {
 			open = append(open, "truncate any of its files")
 		}
@@ -46,4 +50,46 @@ func Describe(setting string) yr.Finding {
 		f.Found += " (" + why.Error() + ")"
 	}
 	return f
+}
+
+// CheckHidden warns of hidden paths that cannot be hidden by a folder that stays. chosen are those of the operator.
+func CheckHidden(method Method, all, chosen []string) (findings []yr.Finding) {
+	for _, target := range Targets(all) {
+		if method == Landlock && isBelow(target.path, etcDir) && target.file != (fileID{}) {
+			findings = append(findings, yr.Finding{
+				Check: Check,
+				Found: fmt.Sprintf("to hide %s, Landlock grants /etc entry by entry, so a tenant's running workers lose "+
+					"a file such as /etc/resolv.conf when it is replaced", target.path),
+				Advice: "move it out of /etc, for example to /var/lib, leave a link in its place, and restart the node",
+			})
+		}
+	}
+	for _, path := range chosen {
+		if info, err := os.Stat(path); method != None && (err != nil || !info.IsDir()) {
+			findings = append(findings, yr.Finding{
+				Check:  Check,
+				Found:  fmt.Sprintf("the hidden path %s is no folder, so a tenant's running workers may read a file that gets this name", path),
+				Advice: "keep such files in a folder that stays, and name that folder in values.tenants.hidden_paths",
+			})
+		}
+	}
+	return findings
+}
+
+// CheckGroups warns of the groups in values.tenants.groups that tenants cannot get.
+func CheckGroups(method Method, groups []string) (findings []yr.Finding) {
+	if method != Users && len(groups) > 0 {
+		return []yr.Finding{{
+			Check: Check, Found: "values.tenants.groups has no effect, because all tenants have the groups of the node's user",
+			Advice: "add the node's user to these groups, or run the node as the machine's root",
+		}}
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(groups))) {
+		if _, err := findGroup(name); err != nil {
+			findings = append(findings, yr.Finding{
+				Check: Check, Found: err.Error() + ", so its tenant's workers cannot start", Advice: "create the group, or correct the setting",
+			})
+		}
+	}
+	return findings
 }

@@ -111,20 +111,26 @@ func (v *View) grant(paths []string, rights uint64) {
 	}
 }
 
-// isPublic reports whether every user can reach a path.
+// isPublic reports whether the tenant's user can reach a path.
 func (v *View) isPublic(path string) bool {
 	for ; path != "/"; path = filepath.Dir(path) {
-		if isClosed(path) || slices.Contains(v.hidden, path) {
+		if v.isClosed(path) || slices.Contains(v.hidden, path) {
 			return false
 		}
 	}
 	return true
 }
 
-// isClosed reports whether a path is a folder that other users cannot enter.
-func isClosed(path string) bool {
+// isClosed reports whether a path is a folder that the tenant's user can enter neither as anybody nor by a group.
+func (v *View) isClosed(path string) bool {
 	info, err := os.Lstat(path)
-	return err == nil && info.IsDir() && info.Mode()&0o001 == 0
+	if err != nil || !info.IsDir() {
+		return false
+	}
+	if slices.Contains(v.rules.User.Groups, int(info.Sys().(*syscall.Stat_t).Gid)) {
+		return info.Mode()&0o010 == 0
+	}
+	return info.Mode()&0o001 == 0
 }
 
 // mustSplit reports whether only the public entries of a folder are granted. That holds for a folder that has hidden
@@ -134,7 +140,7 @@ func (v *View) mustSplit(dir string, mode fs.FileMode, rights uint64) bool {
 		return isBelow(path, dir) && !(slices.Contains(changingFolders, dir) && slices.Contains(v.unseen, path))
 	})
 	if v.rules.Method == Users { // hidden paths are covered by mounts
-		return rights == readFiles && isClosed(dir)
+		return rights == readFiles && v.isClosed(dir)
 	}
 	home, _ := filepath.EvalSymlinks(os.Getenv("HOME"))
 	hasPrivateFiles := mode&fs.ModeSticky != 0 || isBelow(home+"/", dir)

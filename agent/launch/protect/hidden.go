@@ -54,7 +54,7 @@ func (v *View) Cover() error {
 }
 
 // CoverRunning hides targets in the namespaces of the views, and in those of all processes of the node's tenants. These
-// may have outlived their view or their daemon. usersDir is as for ClaimUser.
+// may have outlived their view or their daemon. usersDir is Claim.Dir.
 func CoverRunning(targets []Target, views []*View, usersDir string) (err error) {
 	var hidden []string
 	for _, target := range targets {
@@ -115,17 +115,18 @@ var covering sync.Mutex
 func (v *View) coverIn(namespace, root *os.File, hidden []string) (err error) {
 	for _, path := range hidden {
 		ofMachine := identify(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW)
-		if !isExposed(root, path, ofMachine) {
+		inside := inNamespace(path)
+		if !isExposed(root, inside, ofMachine) {
 			continue
 		}
 		failure := onNewThread(func() error {
 			covering.Lock()
 			defer covering.Unlock()
-			if err := joinMounts(namespace); err != nil || !isExposed(root, path, ofMachine) {
+			if err := joinMounts(namespace); err != nil || !isExposed(root, inside, ofMachine) {
 				return err
 			}
 			unix.Umask(0)
-			return v.mountBelow(path)
+			return v.inNamespace().mountBelow(inside)
 		})
 		if failure != nil {
 			err = errors.Join(err, fmt.Errorf("hide %s again: %w", path, failure))

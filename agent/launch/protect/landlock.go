@@ -18,7 +18,7 @@ import (
 const (
 	abiRename   = 2 // before it, no file could be moved to another folder, which pip does
 	abiTruncate = 3
-	abiScopes   = 6 // signals and abstract sockets
+	abiScopes   = 6 // signals
 	abiSockets  = 9 // Unix sockets with a path
 )
 
@@ -62,7 +62,8 @@ func (v *View) makeRuleset() error {
 		handled.Handled_access_fs &^= unix.LANDLOCK_ACCESS_FS_RESOLVE_UNIX
 	}
 	if landlockABI() >= abiScopes {
-		handled.Scoped = unix.LANDLOCK_SCOPE_SIGNAL | unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET
+		// Each start makes a domain of its own, so a scope for abstract sockets would part the ranks of one NCCL group.
+		handled.Scoped = unix.LANDLOCK_SCOPE_SIGNAL
 	}
 	fd, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&handled)), unsafe.Sizeof(handled), 0)
 	if errno != 0 {

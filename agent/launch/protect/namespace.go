@@ -33,10 +33,10 @@ func (v *View) makeNamespace() (err error) {
 		return fmt.Errorf("create a mount namespace: %w", err)
 	}
 	unix.Umask(0)
-	if passwd := v.rules.User.Passwd; passwd != "" {
-		_ = unix.Mount(passwd, passwdFile, "", unix.MS_BIND, "") // without it, the user has no name
+	if err := mountEtc(v.rules.User.Etc); err != nil {
+		return fmt.Errorf("mount %s: %w", etcDir, err)
 	}
-	if err := v.mountBelow(""); err != nil {
+	if err := v.inNamespace().mountBelow(""); err != nil {
 		return err
 	}
 	if v.root, err = os.OpenFile("/", unix.O_PATH, 0); err != nil {
@@ -44,6 +44,19 @@ func (v *View) makeNamespace() (err error) {
 	}
 	v.handle, err = os.Open("/proc/thread-self/ns/mnt")
 	return err
+}
+
+// inNamespace returns a copy of the view with the paths that its files have in the namespace.
+func (v *View) inNamespace() *View {
+	moved := &View{rules: v.rules}
+	for _, path := range v.hidden {
+		moved.hidden = append(moved.hidden, inNamespace(path))
+	}
+	for _, g := range v.grants {
+		g.path = inNamespace(g.path)
+		moved.grants = append(moved.grants, g)
+	}
+	return moved
 }
 
 // mountBelow hides top, and mounts the grants and the hidden paths below it. The empty path stands for all of them.
@@ -114,7 +127,7 @@ func (v *View) reveal(g grant, source int, top string, covered covers) (err erro
 		dir = filepath.Join(parent, name)
 		if covered[parent] && unix.Mkdir(dir, 0o755) == nil {
 			covered[dir] = true
-		} else if isClosed(dir) || slices.Contains(v.hidden, dir) {
+		} else if v.isClosed(dir) || slices.Contains(v.hidden, dir) {
 			if err := covered.hide(dir); err != nil {
 				return err
 			}

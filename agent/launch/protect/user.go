@@ -1,11 +1,9 @@
 package protect
 
-// The user IDs of tenants.
+// The user of a tenant, with its files and processes.
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,25 +20,11 @@ import (
 	"yr/pkg/retry"
 )
 
-// The IDs lie above those of containers. Each tenant has a user and a group of one number, and each node a group.
-const (
-	firstTenantID, tenantIDs = 0x7200_0000, 0x0800_0000
-	firstNodeID, nodeIDs     = 0x7a00_0000, 0x0400_0000
-)
-
-const passwdFile = "/etc/passwd"
-
-// acceleratorFiles are the devices whose groups tenants join.
-var acceleratorFiles = []string{
-	"/dev/nvidia*", "/dev/nvidia-caps/*", "/dev/dri/renderD*", "/dev/kfd", "/dev/accel/*", "/dev/infiniband/uverbs*",
-	"/dev/davinci*", "/dev/devmm_svm", "/dev/hisi_hdc",
-}
-
 // User is a tenant's account. The zero value is the node's own user.
 type User struct {
 	ID     uint32
 	Groups []int  // the first tells this node's processes from those of other nodes on the machine
-	Passwd string // a file that replaces /etc/passwd
+	Etc    string // the folder that covers /etc
 }
 
 func checkUsers() error {
@@ -73,49 +57,6 @@ func (u User) enter() error {
 		return unix.EPERM
 	}
 	return err
-}
-
-func hash(text string) uint32 {
-	sum := sha256.Sum256([]byte(text))
-	return binary.BigEndian.Uint32(sum[:])
-}
-
-// ClaimUser returns the user of a tenant. The ID follows from the name, so that nodes with a shared file system agree.
-// dir has a link from each ID to its tenant; if another tenant has the ID, the next one is taken.
-func ClaimUser(dir, tenant string) (User, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return User{}, err
-	}
-	for n := hash(tenant); ; n++ {
-		id := firstTenantID + n%tenantIDs
-		claim := filepath.Join(dir, strconv.Itoa(int(id)))
-		if err := os.Symlink(tenant, claim); err != nil && !errors.Is(err, fs.ErrExist) {
-			return User{}, err
-		}
-		if holder, err := os.Readlink(claim); err != nil || holder == tenant {
-			return User{ID: id, Groups: append([]int{nodeGroup(dir)}, acceleratorGroups()...)}, err
-		}
-	}
-}
-
-func nodeGroup(usersDir string) int { return int(firstNodeID + hash(usersDir)%nodeIDs) }
-
-func acceleratorGroups() (groups []int) {
-	for _, path := range glob(acceleratorFiles...) {
-		var st unix.Stat_t
-		if unix.Stat(path, &st) == nil && st.Gid != 0 && !slices.Contains(groups, int(st.Gid)) {
-			groups = append(groups, int(st.Gid))
-		}
-	}
-	return groups
-}
-
-// WritePasswd writes u.Passwd, which has the machine's users and this one. Java and ssh look up their user there.
-func (u User) WritePasswd(name, home string) error {
-	others, _ := os.ReadFile(passwdFile) // an image may have none
-	text := fmt.Appendf(nil, "%s:x:%d:%[2]d::%s:/bin/sh\n%s", name, u.ID, home, others)
-	_ = os.Remove(u.Passwd)                                                              // running workers keep the old file
-	return errors.Join(os.WriteFile(u.Passwd, text, 0o600), unix.Chmod(u.Passwd, 0o644)) //nolint:gosec // the daemon's folder
 }
 
 // Give makes u the owner of a file or a folder, whose parent must not be the tenant's.

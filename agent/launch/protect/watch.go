@@ -1,6 +1,6 @@
 package protect
 
-// Notices when the files at hidden paths change.
+// Notices when the files at hidden paths change, or the machine's /etc.
 
 import (
 	"bytes"
@@ -20,7 +20,8 @@ import (
 // user may have reached its limits.
 const watchInterval = time.Second
 
-// Watch calls changed at first, and then whenever one of the paths may lead to another file, until ctx ends.
+// Watch calls changed at first, and then whenever one of the paths may lead to another file or /etc has
+// changed, until ctx ends.
 func Watch(ctx context.Context, paths func() []string, changed func([]Target)) {
 	w := watcher{fd: -1}
 	if fd, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC); err == nil {
@@ -29,11 +30,12 @@ func Watch(ctx context.Context, paths func() []string, changed func([]Target)) {
 		defer context.AfterFunc(ctx, func() { _ = w.events.SetReadDeadline(time.Now()) })()
 	}
 	var known []Target
+	var knownEtc EtcVersion
 	for hasEvent := true; ctx.Err() == nil; hasEvent = w.wait(ctx) {
 		current := paths()
 		w.follow(current) // before the files are looked at, so that no change is missed
-		if found := Targets(current); hasEvent || !slices.Equal(found, known) {
-			known = found
+		if found, etc := Targets(current), CurrentEtc(); hasEvent || etc != knownEtc || !slices.Equal(found, known) {
+			known, knownEtc = found, etc
 			changed(found)
 		}
 	}
@@ -43,9 +45,10 @@ type watcher struct {
 	fd     int
 	events *os.File           // of fd; nil without inotify
 	names  map[int32][]string // by watch, the entries of its folder through which a path leads
+	etc    int32              // the watch of /etc, in which all entries count
 }
 
-// follow watches every folder on the way to the paths and to their links, and no others.
+// follow watches /etc and every folder on the way to the paths and to their links, and no others.
 func (w *watcher) follow(paths []string) {
 	const mask = unix.IN_CREATE | unix.IN_MOVED_TO | unix.IN_ONLYDIR
 	names, followed := map[int32][]string{}, map[string]bool{"/": true}
@@ -69,8 +72,10 @@ func (w *watcher) follow(paths []string) {
 			}
 		}
 	}
+	etc, _ := unix.InotifyAddWatch(w.fd, etcDir, mask)
+	w.etc = int32(etc) //nolint:gosec // an int of C
 	for watch := range w.names {
-		if names[watch] == nil {
+		if names[watch] == nil && watch != w.etc {
 			_, _ = unix.InotifyRmWatch(w.fd, uint32(watch)) //nolint:gosec // positive
 		}
 	}
@@ -94,7 +99,7 @@ func (w *watcher) wait(ctx context.Context) bool {
 			var event unix.InotifyEvent
 			size, _ := binary.Decode(rest, binary.NativeEndian, &event)
 			name := bytes.TrimRight(rest[size:][:event.Len], "\x00")
-			if event.Mask&unix.IN_Q_OVERFLOW != 0 || slices.Contains(w.names[event.Wd], string(name)) {
+			if event.Mask&unix.IN_Q_OVERFLOW != 0 || event.Wd == w.etc || slices.Contains(w.names[event.Wd], string(name)) {
 				return true
 			}
 			rest = rest[size:][event.Len:]
