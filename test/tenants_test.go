@@ -407,8 +407,8 @@ func TestQuotas(t *testing.T) {
 	require.NotZero(t, r.Code)
 	require.Contains(t, r.Err, `bad.json (--quota_config_file): line 2: "max_gpu" is not a quota`)
 
-	// The handlers and this test write to one folder.
-	c := harness.Start(t, "--quota_config_file", dir+"/good.json", "-s", `values.tenants.protection="none"`)
+	shared := t.TempDir() // the handlers and this test write to one folder
+	c := harness.Start(t, "--quota_config_file", dir+"/good.json", "-s", fmt.Sprintf("values.tenants.writable_dirs=[%q]", shared))
 	c.Run(`
 yr.init(yr.Config(tenant_id="shop"))
 
@@ -440,6 +440,9 @@ pid = pid.options(yr.InvokeOptions(cpu=300))
 assert len(set(yr.get([pid.invoke() for _ in range(20)]))) == 1, "calls wait for the one worker that is left"
 `)
 	f, as := c.Frontend(), harness.As(c.Issue("shop", tokens.Developer, 0))
+	require.NoError(t, os.Rename(f.Code, shared+"/code"))
+	f.Code = shared + "/code"
+	require.NoError(t, os.Chmod(f.Code, 0o777)) //nolint:gosec // the tenant may be another user
 	f.Ask("POST "+harness.FunctionsPath, f.Describe("f", harness.JSON{"cpu": 1000, "concurrentNum": 1}), as).OK()
 	done := make(chan harness.Answer)
 	for range 2 {

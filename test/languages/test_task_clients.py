@@ -57,15 +57,17 @@ def started_counts(node: PeerNode) -> list[str]:
 @pytest.mark.usefixtures("node")  # it builds the programs
 def test_each_request_takes_effect_once(tmp_path: Path) -> None:
     """The four programs run together, so that one crash serves all."""
-    unprotected = '-svalues.tenants.protection="none"'  # the tasks write into the programs' folders
-    with PeerNode(tmp_path, unprotected) as own, contextlib.ExitStack() as stack:
+    shared = tmp_path / "shared"  # the tasks write into the programs' folders
+    shared.mkdir()
+    with PeerNode(tmp_path, f'-svalues.tenants.writable_dirs=["{shared}"]') as own, contextlib.ExitStack() as stack:
         pickled = deploy(own)
         token = own.yr("token", "create", "--tenant", "hotel", "--role", "developer").strip()
         programs = {}
         for language, command in COMMANDS.items():
             for place, address in ("local", own.bus), ("remote", f"http://{own.bus}"):
-                folder = tmp_path / f"{language}-{place}"
+                folder = shared / f"{language}-{place}"
                 folder.mkdir()
+                folder.chmod(0o777)  # the tenant may be another user
                 env = {**own.env, "YR_TOKEN": token}
                 program = subprocess.Popen(
                     [*command, address, pickled], cwd=folder, env=env, stdout=subprocess.PIPE, text=True
@@ -78,7 +80,7 @@ def test_each_request_takes_effect_once(tmp_path: Path) -> None:
             return all((folder / name).exists() for folder in programs)
 
         until(lambda: all_have("ready"))
-        (tmp_path / "loop").touch()
+        (shared / "loop").touch()
         until(lambda: all_have("round 5"))
         own.crash()
         for folder in programs:
