@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -13,7 +14,8 @@ from typing import Any
 
 import pytest
 from node import ROOT, YR, Node, until
-from test_manual import OWN_TEST, follow
+from packaged import PROTECTIONS, TENANT, Machine
+from test_manual import FILE, OWN_TEST, follow, read
 from test_new_projects import run_commands
 
 pytestmark = pytest.mark.long
@@ -98,3 +100,42 @@ def test_the_guide(home, server, redis):
         follow(node, home / "project", OWN_TEST, functools.partial(between_steps, home))
     finally:
         run_commands(node, home, "yr stop || true")
+
+
+SERVERS = """
+redis-server --bind 127.0.0.1 --save '' --daemonize yes
+install -d -o nobody /srv/postgres && cd /srv/postgres
+as_nobody() { setpriv --reuid=nobody --regid=nogroup --clear-groups "$@"; }
+bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
+as_nobody $bin/initdb -N -E UTF8 -U yr -D data
+as_nobody $bin/pg_ctl start -D data -l log -o '-F -h 127.0.0.1 -k /srv/postgres'
+/usr/bin/python3 -m venv /srv/own && /srv/own/bin/pip install django
+mkdir /srv/project && /srv/own/bin/django-admin startproject mysite /srv/project
+"""
+# Celery refuses pickles if it takes its user for root, as it does when the user's group has no name.
+WITH_PICKLES = 'app.conf.accept_content = ["json", "pickle"]\n'
+
+
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("protection", PROTECTIONS)
+def test_a_tenant_gets_what_the_guide_shows(protection):
+    """It follows the page up to the backup, which is for administrators."""
+    urls = {"DATABASE_URL": "postgresql://yr@127.0.0.1/postgres", "REDIS_URL": "redis://127.0.0.1"}
+    wheels = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str((ROOT / "build/tools/guide").resolve())}
+    page = read(OWN_TEST).partition("## Prepare the project")[2].partition("## Back up")[0]
+    with Machine(protection, **urls, **wheels).serving() as machine:
+        machine.run("sh", "-ec", SERVERS)
+        for language, block in re.findall(r"^```(\w*)\n(.*?)^```", page, re.S | re.M):
+            if file := FILE.match(block):
+                (machine.root / "srv/project" / file[1]).write_text(block + WITH_PICKLES * ("celery" in file[1]))
+            elif language == "console":
+                with machine.changing():
+                    check_commands(machine, block)
+
+
+def check_commands(machine, block):
+    for command, expected in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", block, re.M):
+        script = "exec 2>&1; " + ("! " if command.endswith("# fails") else "") + command
+        output = machine.run("sh", "-c", script, tenant=TENANT, cwd="/srv/project")
+        pattern = ".*".join(re.escape(part.strip()) for part in expected.split("..."))
+        assert re.search(pattern, output, re.S), f"$ {command}\nThe page shows:\n{expected}The output is:\n{output}"
