@@ -1,4 +1,4 @@
-"""What the checks of tenants cost, and what a tenant notices of another that fills memory, disk and queues.
+"""What a tenant's checks and protection cost, and what it notices of another that fills memory, disk and queues.
 
 make bench NAME=sharing ARGS=tenants
 """
@@ -22,7 +22,8 @@ from sharing import SPAWN, command, connect_to, node
 from write_through import timed
 from yr.datasystem import KVClient, WriteMode
 
-ROUNDS, CALLS, STARTS = 5, 2000, 6
+ROUNDS, CALLS, GETS, STARTS = 5, 2000, 20, 6
+LARGE = 16 << 20  # bytes
 CACHE = {f"page-{i}": bytes(100_000 if i % 5 == 0 else 1000) for i in range(200)}
 OPTIONS = ("--master", "-svalues.ds_worker.spill=true", f"-sds_worker.args.spill_size_limit={500 << 20}")
 Times = dict[str, float]  # seconds, by what was measured
@@ -45,7 +46,7 @@ def keys_of(token: str) -> KVClient:
 
 
 def program(prefix: str, token: str) -> Times:
-    """Returns the median times of a call, and of the start of an instance without and with a name."""
+    """Returns the median times of a call, of a large get, and of the start of an instance without and with a name."""
 
     def start(name: str) -> float:
         began = time.perf_counter()
@@ -56,12 +57,18 @@ def program(prefix: str, token: str) -> Times:
         time.sleep(0.05)
         return seconds
 
+    def get_large() -> float:
+        result = large.invoke()
+        yr.wait([result])
+        return timed(lambda: yr.get(result))
+
     connect_to(prefix)
     os.environ["YR_EDITION"] = "0.4"  # only the clusters differ
     yr.init(yr.Config(auth_token=token))
-    echo = yr.invoke(lambda: 1)
+    echo, large = yr.invoke(lambda: 1), yr.invoke(lambda: bytes(LARGE))
     times = {
         "call": [timed(lambda: yr.get(echo.invoke())) for _ in range(CALLS)],
+        "large get": [get_large() for _ in range(GETS)],
         "start": [start("") for _ in range(STARTS)],
         "named start": [start(os.urandom(4).hex()) for _ in range(STARTS)],
     }
@@ -78,6 +85,17 @@ def report(title: str, floors: list[Times], rounds: list[Times]) -> None:
     for what in floors[0]:
         floor, seconds = (statistics.median(times[what] for times in side) for side in (floors, rounds))
         print(f"{title}: a {what} takes {seconds * 1000:.3f} ms against {floor * 1000:.3f} ({seconds / floor:.2f} x)")
+
+
+def compare_with_default(protection: str) -> None:
+    """Measures default and a tenant in turns on one node, so that other load on the machine slows both."""
+    setting = f'-svalues.tenants.protection="{protection}"'
+    with node(*OPTIONS, "--port-policy=RANDOM", "--edition=0.6", setting) as (prefix, _):
+        rounds: dict[str, list[Times]] = {token_of(prefix, tenant): [] for tenant in ("default", "shop")}
+        for _ in range(2 * ROUNDS):
+            for token, times in rounds.items():
+                times.append(measure(prefix, token))
+    report(f"a tenant with {protection} against default", *rounds.values())
 
 
 def run_away(token: str, full: Event) -> None:
@@ -116,6 +134,8 @@ def runaway_tenant(prefix: str) -> Iterator[None]:
 
 def main() -> None:
     os.environ.pop("YR_EDITION", None)
+    for protection in ("users", "landlock") if os.geteuid() == 0 else ("landlock",):
+        compare_with_default(protection)
     one_license = """-sfunction_agent.args.custom_resources='{"license": 1}'"""
     with node(*OPTIONS, "--port-policy=FIX", "--edition=0.6", one_license) as (prefix, _):
         token, alone, unchecked = token_of(prefix, "shop"), [], []
