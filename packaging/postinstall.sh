@@ -39,9 +39,9 @@ if [ -d /etc/yuanrong ] && [ ! -L /etc/yuanrong ] && ! grep -q ' /etc/yuanrong[ 
   cp -a --remove-destination /etc/yuanrong/. $settings
   sync -f $settings
   rm -r /etc/yuanrong
-  ln -s $settings /etc/yuanrong
   [ -n "$first" ] || echo "yr: /etc/yuanrong is now a link to $settings. Add that folder to your backups of /etc." >&2
 fi
+[ -e /etc/yuanrong ] || [ ! -d $settings ] || ln -s ..$settings /etc/yuanrong
 
 # Where the system's Python looks for packages depends on the distribution and the version.
 site=$(/usr/bin/python3 -Ic 'import os, site; print(next(p for p in site.getsitepackages() if "/local/" not in p and os.path.isdir(p)))')

@@ -91,8 +91,8 @@ image() {
     --customize-hook='chroot "$1" useradd --uid 10001 --user-group --home-dir /var/lib/yuanrong --shell /usr/sbin/nologin yuanrong' \
     --customize-hook="upload '$deb' /yr.deb" \
     --customize-hook='chroot "$1" dpkg -i /yr.deb >/dev/null && rm "$1"/yr.deb "$1"/etc/resolv.conf "$1"/etc/hostname' \
-    --customize-hook="upload '$PWD/packaging/image.toml' /etc/yuanrong/config.toml" \
-    --customize-hook='chmod 644 "$1"/etc/yuanrong/config.toml' \
+    --customize-hook="upload '$PWD/packaging/image.toml' /var/lib/yuanrong-config/config.toml" \
+    --customize-hook='chmod 644 "$1"/var/lib/yuanrong-config/config.toml' \
     bookworm "$stage/root.tar"
   umoci init --layout "$stage/oci"
   umoci new --image "$tag"

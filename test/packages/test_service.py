@@ -85,7 +85,7 @@ def test_install_run_upgrade_and_remove(sh, kind):
     assert "\nedition" not in sh("cat /etc/yuanrong/config.toml"), "an upgrade does not add the line"
     assert ready() != first
     assert "# mine" in sh("cat /etc/yuanrong/service.env")
-    assert sh("readlink /etc/yuanrong") == "/var/lib/yuanrong-config\n"
+    assert sh("realpath /etc/yuanrong") == "/var/lib/yuanrong-config\n"
     assert "invoice for 7" in python(result_of(task), "ada")
     assert python(STORE, "ada").strip() in sh("yr tasks list")
 
