@@ -157,6 +157,6 @@ func (d *Daemon) protectionFindings() []yr.Finding {
 	}
 	method, _ := protect.Choose(s.Protection.Method)
 	return slices.Concat([]yr.Finding{protect.Describe(s.Protection.Method)},
-		protect.CheckHidden(method, d.privatePaths(method), s.Protection.HiddenPaths),
+		protect.CheckHidden(method, d.privatePaths(method), s.Protection.HiddenPaths, s.Protection.WritableDirs),
 		protect.CheckGroups(method, slices.Concat(slices.Collect(maps.Values(s.Protection.Groups))...)))
 }

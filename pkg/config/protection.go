@@ -50,7 +50,7 @@ var (
 	credentialName = regexp.MustCompile(`(?i)^(AWS|AZURE)_|SECRET|PASS(WORD|PHRASE|WD)|CREDENTIAL|` +
 		`(TOKEN|KEY)(_|$)|(^|_)(AUTH|HEADERS|DSN|JWT|PASS|KUBECONFIG)(_|$)|._PWD$`)
 	passwordInValue = regexp.MustCompile(`(?i)://[^/\s]+@|password=`)
-	textSetting     = regexp.MustCompile(`([\w-]+)["']?\s*=[\s\[]*["']`)
+	textSetting     = regexp.MustCompile(`([\w-]+)["']?\s*=[\s\[]*["'\d]`)
 )
 
 // IsKeptFromTenants reports whether a variable of the node looks like a credential, and was not configured for workers.

@@ -52,8 +52,9 @@ func Describe(setting string) yr.Finding {
 	return f
 }
 
-// CheckHidden warns of hidden paths that cannot be hidden by a folder that stays. chosen are those of the operator.
-func CheckHidden(method Method, all, chosen []string) (findings []yr.Finding) {
+// CheckHidden warns of hidden paths that cannot be hidden by a folder that stays. chosen are those of the operator,
+// and writable is values.tenants.writable_dirs.
+func CheckHidden(method Method, all, chosen, writable []string) (findings []yr.Finding) {
 	for _, target := range Targets(all) {
 		if method == Landlock && isBelow(target.path, etcDir) && target.file != (fileID{}) {
 			findings = append(findings, yr.Finding{
@@ -61,6 +62,15 @@ func CheckHidden(method Method, all, chosen []string) (findings []yr.Finding) {
 				Found: fmt.Sprintf("to hide %s, Landlock grants /etc entry by entry, so a tenant's running workers lose "+
 					"a file such as /etc/resolv.conf when it is replaced", target.path),
 				Advice: "move it out of /etc, for example to /var/lib, leave a link in its place, and restart the node",
+			})
+		}
+	}
+	for _, dir := range Targets(writable) {
+		if method == Landlock && slices.ContainsFunc(Targets(all), func(t Target) bool { return isBelow(t.path, dir.path) }) {
+			findings = append(findings, yr.Finding{
+				Check:  Check,
+				Found:  fmt.Sprintf("tenants cannot create files directly in %s, because it has a hidden path", dir.path),
+				Advice: "keep what is hidden outside values.tenants.writable_dirs",
 			})
 		}
 	}
