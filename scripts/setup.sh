@@ -65,6 +65,7 @@ tests=(
   ip:iproute2           # tests of several nodes make network namespaces
   mkfs.ext4:e2fsprogs   # tests cut the power of a disk
   strace:strace         # tests count system calls
+  useradd:passwd systemd-tmpfiles:systemd-standalone-tmpfiles # tests change a private copy of the machine
   etcd:etcd-server      # tests of workers whose membership is in an etcd of somebody else
 )
 # command or file:package

@@ -225,7 +225,7 @@ def more_steps() -> list[Step]:
         compiled_suite("devices").needing(*setup("nixl"), "make -C test nixl"),
         compiled_suite("languages").needing("make -C test behaviors"),
         googletest("native", "test").needing("scripts/cpp.sh build all tests"),
-        pytest("tenants", "test/tenants"),
+        pytest("tenants", "test/tenants").needing(*SDKS, "make -C test behaviors"),
         pytest("kernels", "test/kernels"),
         pytest("pools", "test/pools"),
         go_test("sim", below("test/sim/"), f"skip={FIRST_SEED}"),

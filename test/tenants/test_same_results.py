@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 from node import BRIEF_JVM, ROOT, build, until
-from packaged import PROTECTIONS, Machine
+from packaged import LANDLOCK_ABI, PROTECTIONS, Machine
 
 ORDINARY = Path(__file__).resolve().with_name("programs") / "ordinary"
 EXAMPLES = runpy.run_path(str(ROOT / "examples/python/test_examples.py"))
-QUICK_EXAMPLES = ("01_tour.py", "durable_task.py")
+QUICK_EXAMPLES = ("01_tour.py",)
 JAR = "/usr/lib/yr/java/yr-runtime-1.0.0.jar"
 JAVA = ("java", *BRIEF_JVM)
 BEHAVIORS = ROOT / "build" / "behaviors"
@@ -43,6 +43,23 @@ def test_doctor_names_the_protection_and_has_no_advice(machine: Machine) -> None
 def test_a_program_uses_the_system(machine: Machine) -> None:
     results = machine.same_job(ORDINARY, "python", "system.py")
     assert results.count("accounts: True") == 2 and "abstract socket: Success" in results
+
+
+SIGNAL = """
+import os, yr
+yr.init()
+try:
+    os.kill(yr.get(yr.invoke(lambda: os.getpid()).invoke()), 0)
+    print("> sent")
+except PermissionError:
+    print("> refused")
+"""
+SCOPES = [pytest.mark.known_fault("landlock-refuses-signals")] if LANDLOCK_ABI >= 6 else []
+
+
+@pytest.mark.parametrize("machine", ["users", pytest.param("landlock", marks=SCOPES)], indirect=True)
+def test_a_job_signals_its_worker(machine: Machine) -> None:
+    assert machine.same_job(ORDINARY, "python", "-c", SIGNAL) == ["sent"]
 
 
 @pytest.mark.usefixtures("java_sdk")

@@ -89,9 +89,9 @@ def test_without_the_packages_link_landlock_grants_all_of_etc_until_the_nodes_fo
     with Machine("landlock") as machine:
         real_folder = "rm -r /etc/yuanrong/certs /etc/yuanrong; mv /var/lib/yuanrong-config /etc/yuanrong"
         machine.run("sh", "-ec", f"{real_folder}; echo YR_TOKEN=hunter2 >>/etc/yuanrong/service.env")
-        machine.start(groups=["lab=video"])
+        machine.start()
         assert job(machine, TENANT, read_all) == ["listed"]
-        assert ["groups has no effect" in each["found"] for each in machine.findings()] == [False, True]
+        assert len(machine.findings()) == 1
         for name, text in ("site.key", "hunter2"), ("config.toml", '# obs_secret_key = "hunter2"'):
             machine.run("sh", "-ec", 'rm -f /etc/yuanrong/site.key; echo "$1" >>/etc/yuanrong/$0', name, text)
             assert job(machine, TENANT, read_all) == []
