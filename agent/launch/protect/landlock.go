@@ -33,7 +33,8 @@ const (
 // systemPaths have programs, libraries and their settings, and the sockets for name lookups and GPUs.
 var systemPaths = []string{
 	"/bin", "/etc", "/lib", "/lib32", "/lib64", "/nix/store", "/opt", "/sbin", "/snap", "/sys", "/usr",
-	"/etc/resolv.conf", "/run/NetworkManager", "/run/resolvconf", "/run/systemd/resolve", "/run/nscd", "/var/lib/sss",
+	"/etc/resolv.conf", "/run/NetworkManager", "/run/connman", "/run/netconfig", "/run/resolvconf", "/run/systemd/resolve",
+	"/run/nscd", "/var/lib/sss",
 	"/var/cache/fontconfig", "/var/lib/ca-certificates", "/run/nvidia", "/run/nvidia-persistenced", "/tmp/nvidia-mps",
 }
 
