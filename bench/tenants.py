@@ -6,13 +6,15 @@ make bench NAME=sharing ARGS=tenants
 from __future__ import annotations
 
 import contextlib
+import functools
 import http.client
+import itertools
 import json
 import os
 import statistics
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing.synchronize import Event
 from pathlib import Path
@@ -22,7 +24,8 @@ from sharing import SPAWN, command, connect_to, node
 from write_through import timed
 from yr.datasystem import KVClient, WriteMode
 
-ROUNDS, CALLS, GETS, STARTS = 5, 2000, 20, 6
+ROUNDS, TURNS = 5, 60
+COUNTS = {"call": 2000, "large get": 20, "start": 6, "named start": 6}  # in a round
 LARGE = 16 << 20  # bytes
 CACHE = {f"page-{i}": bytes(100_000 if i % 5 == 0 else 1000) for i in range(200)}
 OPTIONS = ("--master", "-svalues.ds_worker.spill=true", f"-sds_worker.args.spill_size_limit={500 << 20}")
@@ -45,8 +48,9 @@ def keys_of(token: str) -> KVClient:
     return client
 
 
-def program(prefix: str, token: str) -> Times:
-    """Returns the median times of a call, of a large get, and of the start of an instance without and with a name."""
+@functools.cache
+def connect(prefix: str, token: str) -> dict[str, Callable[[], float]]:
+    """Makes this process a driver. Returns what times a call, a large get, and the starts of instances."""
 
     def start(name: str) -> float:
         began = time.perf_counter()
@@ -65,15 +69,23 @@ def program(prefix: str, token: str) -> Times:
     connect_to(prefix)
     os.environ["YR_EDITION"] = "0.4"  # only the clusters differ
     yr.init(yr.Config(auth_token=token))
-    echo, large = yr.invoke(lambda: 1), yr.invoke(lambda: bytes(LARGE))
-    times = {
-        "call": [timed(lambda: yr.get(echo.invoke())) for _ in range(CALLS)],
-        "large get": [get_large() for _ in range(GETS)],
-        "start": [start("") for _ in range(STARTS)],
-        "named start": [start(os.urandom(4).hex()) for _ in range(STARTS)],
+    echo, large = yr.invoke(lambda: 1), yr.invoke(lambda: memoryview(bytes(LARGE)))
+    return {
+        "call": lambda: timed(lambda: yr.get(echo.invoke())),
+        "large get": get_large,
+        "start": lambda: start(""),
+        "named start": lambda: start(os.urandom(4).hex()),
     }
+
+
+def median_time(prefix: str, token: str, what: str, count: int) -> float:
+    return statistics.median(connect(prefix, token)[what]() for _ in range(count))
+
+
+def program(prefix: str, token: str) -> Times:
+    times = {what: median_time(prefix, token, what, count) for what, count in COUNTS.items()}
     yr.finalize()
-    return {what: statistics.median(seconds) for what, seconds in times.items()}
+    return times
 
 
 def measure(prefix: str, token: str) -> Times:
@@ -91,11 +103,15 @@ def compare_with_default(protection: str) -> None:
     """Measures default and a tenant in turns on one node, so that other load on the machine slows both."""
     setting = f'-svalues.tenants.protection="{protection}"'
     with node(*OPTIONS, "--port-policy=RANDOM", "--edition=0.6", setting) as (prefix, _):
-        rounds: dict[str, list[Times]] = {token_of(prefix, tenant): [] for tenant in ("default", "shop")}
-        for _ in range(2 * ROUNDS):
-            for token, times in rounds.items():
-                times.append(measure(prefix, token))
-    report(f"a tenant with {protection} against default", *rounds.values())
+        drivers = {token_of(prefix, tenant): ProcessPoolExecutor(1, SPAWN) for tenant in ("default", "shop")}
+        turns: dict[str, list[Times]] = {token: [{} for _ in range(TURNS)] for token in drivers}
+        for what, turn, (token, driver) in itertools.product(COUNTS, range(TURNS), drivers.items()):
+            count = max(1, COUNTS[what] // TURNS)
+            turns[token][turn][what] = driver.submit(median_time, prefix, token, what, count).result()
+        for driver in drivers.values():
+            driver.submit(yr.finalize).result()
+            driver.shutdown()
+    report(f"a tenant with {protection} against default", *turns.values())
 
 
 def run_away(token: str, full: Event) -> None:
