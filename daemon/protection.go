@@ -87,15 +87,16 @@ func (d *Daemon) privatePaths(method protect.Method) []string {
 // hasNoSecrets reports whether dir is a real folder in which the node's user can read nothing but a configuration that is
 // for all users and has no credential. Links do not count, because hiding a link does not hide its target.
 func hasNoSecrets(dir string) bool {
+	may := func(path string, mode uint32) bool { return unix.Access(path, mode) == nil }
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		switch {
 		case path == dir && (e == nil || !e.IsDir()):
 			return fs.ErrInvalid
-		case e.IsDir() && unix.Access(path, unix.X_OK) != nil:
+		case e.IsDir() && !may(path, unix.X_OK):
 			return fs.SkipDir
 		case e.IsDir():
 			return err
-		case e.Type() == fs.ModeSymlink || unix.Access(path, unix.R_OK) != nil || isPublicConfig(path):
+		case e.Type() == fs.ModeSymlink || !may(path, unix.R_OK) || isPublicConfig(path):
 			return nil
 		}
 		return fs.ErrExist

@@ -48,8 +48,9 @@ def test_a_program_uses_the_system(machine: Machine) -> None:
 SIGNAL = """
 import os, yr
 yr.init()
+options = yr.InvokeOptions(env_vars={"LD_LIBRARY_PATH": "/opt/lib"})  # the worker then comes from another template
 try:
-    os.kill(yr.get(yr.invoke(lambda: os.getpid()).invoke()), 0)
+    os.kill(yr.get(yr.invoke(lambda: os.getpid()).options(options).invoke()), 0)
     print("> sent")
 except PermissionError:
     print("> refused")

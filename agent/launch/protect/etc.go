@@ -101,7 +101,7 @@ func writeAccounts(path string, text []byte) error {
 	}
 	draft := filepath.Dir(path) + ".new"
 	_ = os.Remove(draft)
-	if err := errors.Join(os.WriteFile(draft, text, 0o600), unix.Chmod(draft, 0o644)); err != nil { //nolint:gosec // the daemon's folder
+	if err := errors.Join(os.WriteFile(draft, text, 0o600), unix.Chmod(draft, 0o644)); err != nil {
 		return err
 	}
 	return os.Rename(draft, path)
