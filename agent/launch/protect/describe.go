@@ -24,8 +24,8 @@ func Describe(setting string) yr.Finding {
 		f.Found = fmt.Sprintf("the protection %q does not work here", method)
 		f.Advice = `set values.tenants.protection to "auto"`
 	case method == Users:
-		f.Found = "each tenant but default has its own user ID, and cannot reach the files and processes of the node or of " +
-			"other tenants; only containers also separate shared memory, loopback ports, abstract sockets, command lines and GPUs"
+		f.Found = "each tenant but default has its own user ID, and cannot reach the files, processes and shared memory of the node or of " +
+			"other tenants; only containers also separate loopback ports, abstract sockets, command lines and GPUs"
 	case method == Landlock:
 		open := []string{
 			"change permissions", "reach each other's shared memory, loopback ports, abstract sockets and GPUs", "use Spawn's ports",
