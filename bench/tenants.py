@@ -78,12 +78,12 @@ def connect(prefix: str, token: str) -> dict[str, Callable[[], float]]:
     }
 
 
-def median_time(prefix: str, token: str, what: str, count: int) -> float:
-    return statistics.median(connect(prefix, token)[what]() for _ in range(count))
+def sample(prefix: str, token: str, what: str, count: int) -> list[float]:
+    return [connect(prefix, token)[what]() for _ in range(count)]
 
 
 def program(prefix: str, token: str) -> Times:
-    times = {what: median_time(prefix, token, what, count) for what, count in COUNTS.items()}
+    times = {what: statistics.median(sample(prefix, token, what, count)) for what, count in COUNTS.items()}
     yr.finalize()
     return times
 
@@ -100,14 +100,14 @@ def report(title: str, floors: list[Times], rounds: list[Times]) -> None:
 
 
 def compare_with_default(protection: str) -> None:
-    """Measures default and a tenant in turns on one node, so that other load on the machine slows both."""
+    """Measures default and a tenant in short turns. A turn's best time counts, which other load changes least."""
     setting = f'-svalues.tenants.protection="{protection}"'
     with node(*OPTIONS, "--port-policy=RANDOM", "--edition=0.6", setting) as (prefix, _):
         drivers = {token_of(prefix, tenant): ProcessPoolExecutor(1, SPAWN) for tenant in ("default", "shop")}
         turns: dict[str, list[Times]] = {token: [{} for _ in range(TURNS)] for token in drivers}
         for what, turn, (token, driver) in itertools.product(COUNTS, range(TURNS), drivers.items()):
             count = max(1, COUNTS[what] // TURNS)
-            turns[token][turn][what] = driver.submit(median_time, prefix, token, what, count).result()
+            turns[token][turn][what] = min(driver.submit(sample, prefix, token, what, count).result())
         for driver in drivers.values():
             driver.submit(yr.finalize).result()
             driver.shutdown()
