@@ -75,7 +75,12 @@ def test_a_jvm_has_a_temporary_folder_and_a_home(machine: Machine) -> None:
     [pytest.param(name, marks=() if name in QUICK_EXAMPLES else pytest.mark.long) for name in EXAMPLES["OUTPUT"]],
 )
 def test_an_example(machine: Machine, program: str) -> None:
-    for printed in machine.both("python", ROOT / "examples/python" / program):
+    if program == "word_count.py":  # its workers read the driver's temporary files, so both must have one user
+        lines = machine.same_job(ROOT / "examples/python", "sh", "-c", f"python {program} | sed 's/^/> /'")
+        outputs = ["\n".join(lines)]
+    else:
+        outputs = list(machine.both("python", ROOT / "examples/python" / program))
+    for printed in outputs:
         EXAMPLES["assert_prints"](printed, EXAMPLES["OUTPUT"][program])
 
 
