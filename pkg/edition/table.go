@@ -51,6 +51,7 @@ const (
 	GroupThreads            Rule = "group-threads"
 	TenantDisk              Rule = "tenant-disk"
 	JavaLockReuse           Rule = "java-lock-reuse"
+	JavaKeys                Rule = "java-keys"
 	GoFields                Rule = "go-fields"
 	ChildTenant             Rule = "child-tenant"
 	ActorThreads            Rule = "actor-threads"
@@ -255,6 +256,11 @@ var table = []Change{
 		Rule: JavaLockReuse, Scope: Program, Since: "0.6", Option: "`KVClient.lock` for each block",
 		Old: "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
 		New: "it throws an exception",
+	},
+	{
+		Rule: JavaKeys, Scope: Program, Since: "0.6", Option: "`kv().set` with `Serializer.serialize`",
+		Old: "Java's `kv().write` stores an object's fields by position, so a changed class can read other values",
+		New: "the names of its fields and their classes follow that MessagePack, and Java reads by them",
 	},
 	{
 		Rule: GoFields, Scope: Program, Since: "0.6", Option: "a field, a pointer or a map",

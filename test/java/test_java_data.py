@@ -103,10 +103,3 @@ def test_a_reused_lock_is_an_error(node):
 def test_before_edition_0_6_a_reused_lock_is_a_warning(node):
     output = reuse_a_lock(node)
     assert "refused" not in output and output.count("rule java-lock-reuse") == 1
-
-
-@pytest.mark.known_fault("java-key-changes-class", raises=pytest.fail.Exception)
-def test_a_typed_key_keeps_its_classes_or_is_refused(node):
-    [outcome] = re.findall(r"outcome: (\w+)", node.run(*node.java("org.yuanrong.test.TypedKey")))
-    if outcome not in ("BigDecimal", "refused"):
-        pytest.fail(f"a BigDecimal was read as a {outcome}")

@@ -97,6 +97,9 @@ constexpr Rule kGroupThreads{"group-threads", "0.5",
 constexpr Rule kJavaLockReuse{"java-lock-reuse", "0.6",
     "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
     "it throws an exception"};
+constexpr Rule kJavaKeys{"java-keys", "0.6",
+    "Java's `kv().write` stores an object's fields by position, so a changed class can read other values",
+    "the names of its fields and their classes follow that MessagePack, and Java reads by them"};
 constexpr Rule kGoFields{"go-fields", "0.6",
     "Go drops a field that its struct lacks, and reads `None` as a zero value",
     "Go refuses a value that its type cannot hold"};
@@ -145,6 +148,7 @@ constexpr Rule kRules[] = {
     kWorkingDirSnapshot,
     kGroupThreads,
     kJavaLockReuse,
+    kJavaKeys,
     kGoFields,
     kChildTenant,
     kActorThreads,

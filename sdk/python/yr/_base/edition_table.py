@@ -37,6 +37,7 @@ class Rule:
     WORKING_DIR_SNAPSHOT = "working-dir-snapshot"
     GROUP_THREADS = "group-threads"
     JAVA_LOCK_REUSE = "java-lock-reuse"
+    JAVA_KEYS = "java-keys"
     GO_FIELDS = "go-fields"
     CHILD_TENANT = "child-tenant"
     ACTOR_THREADS = "actor-threads"
@@ -186,6 +187,11 @@ CHANGES = {
         "0.6",
         "a second `close` of a Java `KeyLock`, as after a `try` that ran without the lock, is a warning",
         "it throws an exception",
+    ),
+    Rule.JAVA_KEYS: (
+        "0.6",
+        "Java's `kv().write` stores an object's fields by position, so a changed class can read other values",
+        "the names of its fields and their classes follow that MessagePack, and Java reads by them",
     ),
     Rule.GO_FIELDS: (
         "0.6",

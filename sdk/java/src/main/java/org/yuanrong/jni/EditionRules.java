@@ -31,6 +31,7 @@ public final class EditionRules {
   public static final String WORKING_DIR_SNAPSHOT = "working-dir-snapshot";
   public static final String GROUP_THREADS = "group-threads";
   public static final String JAVA_LOCK_REUSE = "java-lock-reuse";
+  public static final String JAVA_KEYS = "java-keys";
   public static final String GO_FIELDS = "go-fields";
   public static final String CHILD_TENANT = "child-tenant";
   public static final String ACTOR_THREADS = "actor-threads";

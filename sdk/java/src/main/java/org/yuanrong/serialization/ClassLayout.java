@@ -95,6 +95,12 @@ final class ClassLayout {
     reliesOnJackson |= exposesTransient && hooks.isEmpty();
   }
 
+  /** Returns a field's part of the fingerprint. */
+  static int hash(String field, String type) {
+    int hash = (field + " " + type).hashCode();
+    return hash * (hash >>> 15 | 1); // not linear, so that swapped types change the sum
+  }
+
   static boolean isJdk(Class<?> type) {
     ClassLoader loader = type.getClassLoader();
     return loader == null || loader == ClassLoader.getSystemClassLoader().getParent();
@@ -154,8 +160,7 @@ final class ClassLayout {
     if (isJdk(field.getDeclaringClass())) {
       hasJdkFields = true;
     } else if (!isTransient) {
-      int hash = (field.getName() + " " + field.getType().getName()).hashCode();
-      fingerprint += hash * (hash >>> 15 | 1); // not linear, so that swapped types change the sum
+      fingerprint += hash(field.getName(), field.getType().getName());
       hasSyntheticFields |= field.isSynthetic();
       reliesOnJackson |= isCustomized(field);
     }

@@ -157,6 +157,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
       skipValue();
     }
     javaForm = (byte[]) convert(byte[].class);
+    formReader = new JavaFormReader(javaForm, this, true);
     position = start;
     index = 0;
     return read(type);
@@ -222,7 +223,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
 
   private JavaFormReader formReader() {
     if (formReader == null) {
-      formReader = new JavaFormReader(javaForm, this);
+      formReader = new JavaFormReader(javaForm, this, false);
     }
     return formReader;
   }

@@ -12,6 +12,7 @@ import com.esotericsoftware.kryo.kryo5.serializers.EnumNameSerializer;
 import com.esotericsoftware.kryo.kryo5.serializers.FieldSerializer;
 import com.esotericsoftware.kryo.kryo5.serializers.MapSerializer;
 import com.esotericsoftware.kryo.kryo5.util.DefaultClassResolver;
+import java.lang.reflect.Field;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
@@ -36,6 +37,9 @@ final class Graph extends Kryo {
   /** A pool, because a virtual thread would not reuse its own. */
   private static final Queue<Graph> IDLE = new ArrayBlockingQueue<>(16);
 
+  /** Stands for the table of {@link FieldList}s, as the last element of a root. */
+  static final Object FIELD_TABLE = new Object();
+
   /** Whether the rule java-classes applies. */
   boolean keepsClasses;
 
@@ -52,6 +56,20 @@ final class Graph extends Kryo {
 
   /** While reading a cyclic graph: the checks to run at its end. */
   private List<Runnable> deferred;
+
+  /** Counts the graphs, so that a serializer knows when it meets its class first in one. */
+  private long serial;
+
+  /** While writing: the lines of the table of fields. */
+  private final List<byte[]> fieldLines = new ArrayList<>();
+
+  /** While reading: the graph, and its table of fields once that was needed. */
+  private byte[] source;
+
+  private Map<String, FieldList> fieldTable;
+
+  /** While reading: the graph is saved state or a key, whose classes may have changed since. */
+  private boolean isStored;
 
   /** A serialized graph. */
   static final class Written {
@@ -100,8 +118,11 @@ final class Graph extends Kryo {
   }
 
   /** Reads the graph that fills an array from an offset to its end. */
-  static Object read(byte[] bytes, int offset, ClassLoader declared, boolean keepsClasses) {
+  static Object read(
+      byte[] bytes, int offset, ClassLoader declared, boolean keepsClasses, boolean isStored) {
     Graph graph = take(keepsClasses);
+    graph.source = bytes;
+    graph.isStored = isStored;
     graph.classes = ProgramClasses.of(declared, graph.classes);
     try {
       boolean cyclic = bytes[bytes.length - 1] != 0;
@@ -121,6 +142,14 @@ final class Graph extends Kryo {
     } catch (RuntimeException | LinkageError | StackOverflowError e) {
       throw Refusal.of(e);
     }
+  }
+
+  @Override
+  public void writeClassAndObject(Output out, Object value) {
+    if (value == FIELD_TABLE) {
+      value = fieldLines.isEmpty() ? null : FieldList.toTable(fieldLines);
+    }
+    super.writeClassAndObject(out, value);
   }
 
   @Override
@@ -161,6 +190,7 @@ final class Graph extends Kryo {
     Graph idle = IDLE.poll();
     Graph graph = idle == null ? new Graph() : idle;
     graph.keepsClasses = keepsClasses;
+    graph.serial++;
     return graph;
   }
 
@@ -168,6 +198,9 @@ final class Graph extends Kryo {
     reset();
     written = null;
     deferred = null;
+    source = null;
+    fieldTable = null;
+    fieldLines.clear();
     nextMayResolve = false;
     IDLE.offer(this);
   }
@@ -215,6 +248,17 @@ final class Graph extends Kryo {
     /** False if another thread may have changed the container after its size was written. */
     private final boolean hasExactSize;
 
+    /** Null unless it writes fields. */
+    private final FieldList fields;
+
+    private final byte[] fieldLine;
+
+    /** The graph in which it has last met its class. */
+    private long metIn;
+
+    /** The fields that the class had in that graph, if they were others. */
+    private FieldList earlierFields;
+
     Checked(ClassLayout layout, Serializer<Object> inner) {
       this.layout = layout;
       this.inner = inner;
@@ -224,6 +268,21 @@ final class Graph extends Kryo {
       Serializer<?> kind = inner;
       needsSnapshot = kind instanceof MapSerializer || kind instanceof CollectionSerializer;
       hasExactSize = needsSnapshot || isContainer && !byFields && !layout.mayBeConcurrent();
+      fields = byFields ? fieldsOf(inner) : null;
+      fieldLine = byFields ? fields.toLine(layout.type) : null;
+    }
+
+    private FieldList fieldsOf(Serializer<?> serializer) {
+      if (serializer instanceof RecordSerializer) {
+        return FieldList.of(((RecordSerializer) serializer).byName, type -> false);
+      }
+      List<Field> ordered = new ArrayList<>();
+      if (serializer instanceof FieldSerializer) { // not a record with hooks
+        for (FieldSerializer.CachedField field : ((FieldSerializer<?>) serializer).getFields()) {
+          ordered.add(field.getField());
+        }
+      }
+      return FieldList.of(ordered, Graph.this::isFinal);
     }
 
     @Override
@@ -236,6 +295,10 @@ final class Graph extends Kryo {
       written.suitsJackson |= reliesOnJackson || layout.hasSyntheticFields;
       if (byFields) {
         out.writeInt(layout.fingerprint);
+        if (metIn != serial) {
+          metIn = serial;
+          fieldLines.add(fieldLine);
+        }
       }
       Object contents = needsSnapshot ? Snapshots.of(value) : value;
       if (isContainer && !(inner instanceof JdkSerializer)) { // which writes the size itself
@@ -248,15 +311,11 @@ final class Graph extends Kryo {
 
     @Override
     public Object read(Kryo kryo, Input in, Class<?> type) {
-      if (byFields && in.readInt() != layout.fingerprint) {
-        throw new Refusal(
-            type.getName()
-                + " had other fields where it was written; use the same build on both sides");
-      }
+      FieldList earlier = byFields ? earlierFields(in.readInt()) : null;
       int size = isContainer ? in.readVarInt(true) : 0;
       boolean mayResolve = nextMayResolve;
       nextMayResolve = false;
-      Object value = inner.read(kryo, in, type);
+      Object value = earlier == null ? inner.read(kryo, in, type) : readChanged(in, earlier);
       if (!mayResolve && !canReplace(value, type)) {
         throw new Refusal(
             type.getName() + " becomes another class through its writeReplace or readResolve");
@@ -265,6 +324,44 @@ final class Graph extends Kryo {
         deferred.add(() -> requireIntact(value, hasExactSize ? size : keysOf(value).size()));
       }
       return value;
+    }
+
+    /** Returns null if the class has the fields with which it was written. */
+    private FieldList earlierFields(int fingerprint) {
+      if (metIn != serial) {
+        metIn = serial;
+        earlierFields = isStored || fingerprint != layout.fingerprint ? compare(fingerprint) : null;
+      }
+      return earlierFields;
+    }
+
+    private FieldList compare(int fingerprint) {
+      fieldTable = fieldTable == null ? FieldList.fromTable(source) : fieldTable;
+      FieldList earlier = fieldTable.get(layout.type.getName());
+      if (fingerprint == layout.fingerprint && (earlier == null || earlier.equals(fields))) {
+        return null;
+      }
+      earlier = earlier == null ? fields.before(layout.fingerprint - fingerprint) : earlier;
+      if (earlier == null || !isStored || inner instanceof JdkSerializer) {
+        throw new Refusal(
+            layout.type.getName()
+                + " had other fields where it was written"
+                + (earlier == null
+                    ? ""
+                    : " (" + String.join(", ", fields.differences(earlier)) + ")")
+                + (isStored
+                    ? "; read it with the earlier class, and write it again with yr 0.6 or newer"
+                    : "; use the same build on both sides"));
+      }
+      return earlier;
+    }
+
+    private Object readChanged(Input in, FieldList earlier) {
+      try {
+        return new ChangedClass(Graph.this, layout, earlier).read(in);
+      } catch (ReflectiveOperationException e) {
+        throw Refusal.of(e);
+      }
     }
 
     /** Libraries choose among their hidden implementations, so only the visible class must stay. */

@@ -10,7 +10,8 @@ import org.yuanrong.runtime.client.ObjectRef;
  * ignore it. Not for programs.
  *
  * <p>It has the byte 0xc1, the number of values in one byte, a tag for each value, and then, if a
- * tag needs it, one {@link Graph} of an array with an element for each value.
+ * tag needs it, one {@link Graph} of an array with an element for each value, and since 0.6 a last
+ * one with the {@link FieldList}s.
  */
 public final class JavaForm {
   static final byte MAGIC = (byte) 0xc1;
@@ -70,7 +71,7 @@ public final class JavaForm {
     this.tags = tags;
     for (int i = 0; i < tags.length; i++) {
       if (tags[i] == GRAPH) {
-        elements = elements == null ? new Object[tags.length] : elements;
+        elements = elements == null ? new Object[tags.length + 1] : elements;
         elements[i] = values[i];
         if (values[i].getClass() == Object.class) {
           refuse(i, new Refusal("it has only an identity, which no copy would have"));
@@ -78,13 +79,14 @@ public final class JavaForm {
       }
     }
     if (elements != null) {
+      elements[tags.length] = Graph.FIELD_TABLE;
       writeGraph(!followsEdition || JavaClassesRule.applies());
     }
   }
 
   /** Loads the classes that graphs need. */
   public static void preload(Object sample) {
-    Graph.read(Graph.write(sample, true).bytes, 0, null, true);
+    Graph.read(Graph.write(sample, true).bytes, 0, null, true, false);
   }
 
   static byte[] ofTag(byte tag) {

@@ -29,8 +29,20 @@ final class JavaFormReader {
   private final byte[] form;
   private final Decoder decoder;
 
+  /** Whether it is saved state or a key, whose classes may have changed since. */
+  private final boolean isStored;
+
   /** The graph, once it has been read. */
   private Object[] elements;
+
+  /** Reads the only value of a stored form, and never converts its MessagePack instead. */
+  static Object readStored(byte[] form, Class<?> type) throws IOException {
+    try {
+      return new JavaFormReader(form, null, true).checked(0, type);
+    } catch (Refusal refusal) {
+      throw new IOException(refusal.getMessage());
+    }
+  }
 
   /** Returns whether a value that has a tag can be given to this type as it is. */
   boolean fits(int index, Type type) {
@@ -61,11 +73,7 @@ final class JavaFormReader {
       return decoder.convert(fits(index, type) ? JavaForm.TAGGED[tag] : type);
     }
     try {
-      Object value = original(index, type);
-      if (!DeclaredTypes.fits(value, type)) {
-        throw new Refusal(
-            "got a " + value.getClass().getTypeName() + ", and it or an element has another type");
-      }
+      Object value = checked(index, type);
       decoder.skipValue();
       return value;
     } catch (Refusal refusal) {
@@ -82,6 +90,15 @@ final class JavaFormReader {
         && !JavaClassesRule.applies();
   }
 
+  private Object checked(int index, Type type) {
+    Object value = original(index, type);
+    if (!DeclaredTypes.fits(value, type)) {
+      throw new Refusal(
+          "got a " + value.getClass().getTypeName() + ", and it or an element has another type");
+    }
+    return value;
+  }
+
   private Object original(int index, Type type) {
     if (elements == null) {
       ClassLoader loader = DeclaredTypes.erase(type).getClassLoader();
@@ -89,7 +106,11 @@ final class JavaFormReader {
       elements =
           (Object[])
               Graph.read(
-                  form, JavaForm.HEAD + (form[1] & 0xff), declared, JavaClassesRule.applies());
+                  form,
+                  JavaForm.HEAD + (form[1] & 0xff),
+                  declared,
+                  JavaClassesRule.applies(),
+                  isStored);
     }
     if (form[JavaForm.HEAD + index] == JavaForm.REFUSED) {
       String[] texts = (String[]) elements[index];

@@ -20,7 +20,7 @@ final class RecordSerializer extends Serializer<Object> {
   private final List<Field> components;
 
   /** The order of writing, which stays the same if a build reorders the components. */
-  private final List<Field> byName;
+  final List<Field> byName;
 
   private final Constructor<?> constructor;
 
@@ -52,9 +52,13 @@ final class RecordSerializer extends Serializer<Object> {
     for (Field field : byName) {
       values[components.indexOf(field)] = kryo.readClassAndObject(in);
     }
+    return construct((Graph) kryo, values);
+  }
+
+  Object construct(Graph graph, Object[] values) {
     try {
       Object record = constructor.newInstance(values);
-      ((Graph) kryo).check(() -> requireUnchanged(record, values));
+      graph.check(() -> requireUnchanged(record, values));
       return record;
     } catch (ReflectiveOperationException e) {
       throw Refusal.of(e);

@@ -39,7 +39,7 @@ public final class SerializedThrowable {
             new InflaterInputStream(new ByteArrayInputStream(Base64.getDecoder().decode(word))))) {
       byte[] graph = new byte[Math.min(in.readInt(), MAX_BYTES)];
       in.readFully(graph);
-      return (Throwable) Graph.read(graph, 0, null, true);
+      return (Throwable) Graph.read(graph, 0, null, true, false);
     } catch (IOException | RuntimeException e) {
       return null;
     }

@@ -21,7 +21,7 @@ import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.KeyStore;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.config.RuntimeContext;
-import org.yuanrong.serialization.Serializer;
+import org.yuanrong.serialization.TypedKeys;
 
 /**
  * Keys and their values, shared by all programs of a tenant and outliving them. Safe for concurrent
@@ -33,9 +33,10 @@ import org.yuanrong.serialization.Serializer;
  * }</pre>
  *
  * <p>{@code set} and {@code get} move bytes, {@code write} and {@code read} objects as MessagePack.
- * A key has 1 to 1024 letters, digits and {@code ~.-/_!@#%^&*()+=:;} and a value at least one byte,
- * else the error is 1001. Reads wait for keys that do not exist yet: 5 seconds unless told
- * otherwise, and with -1 for ever. Then the error is 4005.
+ * From edition 0.6 on, Java reads an object with its classes, and its fields by their names. A key
+ * has 1 to 1024 letters, digits and {@code ~.-/_!@#%^&*()+=:;} and a value at least one byte, else
+ * the error is 1001. Reads wait for keys that do not exist yet: 5 seconds unless told otherwise,
+ * and with -1 for ever. Then the error is 4005.
  */
 public class KVManager {
   private static final KVManager SINGLETON = new KVManager();
@@ -268,7 +269,7 @@ public class KVManager {
 
   private static byte[] pack(Object value) throws YRException {
     try {
-      return Serializer.serialize(value);
+      return TypedKeys.pack(value, Session.current());
     } catch (IOException e) {
       throw new YRException(ErrorCode.ERR_PARAM_INVALID, ModuleCode.RUNTIME, e);
     }
@@ -276,7 +277,7 @@ public class KVManager {
 
   private static Object unpack(String key, byte[] value, Class<?> type) throws YRException {
     try {
-      return Serializer.deserialize(value, type);
+      return TypedKeys.unpack(value, type, Session.current());
     } catch (IOException e) {
       throw new YRException(
           ErrorCode.ERR_DESERIALIZATION_FAILED,
