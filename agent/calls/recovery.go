@@ -47,7 +47,7 @@ func (t *Table) FailLostResults() {
 // resultLost fails a resent call that has finished before, unless it has a retry left.
 func (c *Call) resultLost() {
 	if !c.spendRetry() {
-		option, _ := c.Job.RetryOptionNames()
+		option := c.Job.OptionName("retry_times")
 		c.Failf(yr.Communication,
 			"it has finished, but a daemon was restarted before the result was read, and no copy is left; set %s if it may run twice", option)
 	}
@@ -121,7 +121,7 @@ func (t *Table) EndRecovery(lost map[yr.Job]yr.ID) {
 			c.Failf(yr.WorkerLost, "its worker was lost after it had given %d items; a second run would repeat them", c.items.given)
 		case !c.resent() || t.finished.has(c.ID):
 		case unknown && c.stateless && !c.spendRetry():
-			option, _ := c.Job.RetryOptionNames()
+			option := c.Job.OptionName("retry_times")
 			c.Failf(yr.Communication,
 				"it may or may not have run: the node's daemon was restarted, and worker %s was lost meanwhile; set %s if it may run twice", worker, option)
 		}

@@ -19,9 +19,9 @@ func (c *Call) cannotRepeat() bool { return c.hasYielded() && !c.items.retry }
 
 // RetryOption names what would have let the call run again.
 func (c *Call) RetryOption() string {
-	option, _ := c.Job.RetryOptionNames()
+	option := c.Job.OptionName("retry_times")
 	if c.cannotRepeat() {
-		return option + " and retry_items"
+		return option + " and " + c.Job.OptionName("retry_items")
 	}
 	return option
 }

@@ -62,7 +62,7 @@ func (in *Instance) pinnedBecause() string {
 	case o.GetPlacement() != "":
 		return "it ends when its attempts, requests and sessions have, and another node has room for what is still needed"
 	case in.record == nil || o.GetGroup() != "":
-		return "it was made on this node, and only a detached one with recover_retry_times gets another home; end it, or wait for its end"
+		return "it was made on this node, and only a detached one with " + in.restartOption() + " gets another home; end it, or wait for its end"
 	case !in.job.Ended() && in.job.Home() == nil:
 		return "it moves when the program that made it here has ended"
 	}

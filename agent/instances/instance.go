@@ -97,6 +97,9 @@ func (in *Instance) part() jobs.Part {
 
 func (in *Instance) restartable() bool { return in.options.GetRecoverRetryTimes() > 0 }
 
+// restartOption names the option that makes it restartable, for messages.
+func (in *Instance) restartOption() string { return in.job.OptionName("recover_retry_times") }
+
 // stopping reports whether the instance takes no more calls.
 func (in *Instance) stopping() bool { return in.state == yr.StateExiting || in.state.Ended() }
 

@@ -49,7 +49,7 @@ func (in *Instance) beginMove() (obstacle string) {
 	m, l := &in.move, in.table.loop
 	switch {
 	case !in.restartable():
-		return "it cannot be restarted without recover_retry_times; end it, or wait for its end"
+		return "it cannot be restarted without " + in.restartOption() + "; end it, or wait for its end"
 	case in.constructor == nil:
 		return "what it was made of was lost in a crash of the daemon of node " + string(l.Node) + "; end it"
 	case in.state != yr.StateRunning || m.next != nil || !m.Due(l.Now()):

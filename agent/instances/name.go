@@ -84,8 +84,8 @@ func (in *Instance) checkClass(holder yr.ID, class string, node yr.Node) (same b
 	}
 	name := in.options.GetName()
 	in.fail(yr.StateFatal, yr.E("create "+in.class, yr.InstanceDuplicated,
-		"the name %q is taken by instance %s of class %s on node %s; yr.get_instance(%q) gives that one; for one of class %s take another name, or end it first",
-		name, holder, class, node, name, in.class))
+		"the name %q is taken by instance %s of class %s on node %s; %s(%q) gives that one; for one of class %s take another name, or end it first",
+		name, holder, class, node, in.job.OptionName("yr.get_instance"), name, in.class))
 	return false
 }
 

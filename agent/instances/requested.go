@@ -20,7 +20,7 @@ func (in *Instance) immovableBecause() string {
 	case o.GetResourceGroup() != "" || o.GetGroup() != "":
 		return "it was placed as part of a group; create the group again"
 	case !in.restartable():
-		return "it cannot be restarted; create it with recover_retry_times"
+		return "it cannot be restarted; create it with " + in.restartOption()
 	case in.constructor == nil:
 		return "its constructor's arguments were lost in a crash of the daemon; create it again"
 	case in.state != yr.StateRunning || in.worker == nil || in.table.loop.Recovering():

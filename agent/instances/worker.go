@@ -167,8 +167,7 @@ func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
 		in.table.enqueue(in)
 		return
 	}
-	_, option := in.job.RetryOptionNames()
-	name, advice := in.label(), ", or set "+option+" to have it restarted"
+	name, advice := in.label(), ", or set "+in.restartOption()+" to have it restarted"
 	if service := yr.ServiceOf(in.options.GetLabels()); service != "" { // the service replaces it
 		name, advice = name+" of the service "+service, ""
 	}

@@ -222,12 +222,18 @@ func (j *Job) Info() *wirepb.JobInfo {
 	}
 }
 
-// RetryOptionNames returns the names, for error messages, of the options that retry a call and restart an instance.
-func (j *Job) RetryOptionNames() (retry, restart string) {
-	if j.Language == "cpp" {
-		return "retryTimes", "recoverRetryTimes"
-	}
-	return "retry_times", "recover_retry_times"
+// optionNames has the spellings that differ from Python's, by language.
+var optionNames = map[string]map[string]string{
+	"cpp": {"retry_times": "retryTimes", "recover_retry_times": "recoverRetryTimes"},
+	"go": {
+		"retry_times": "RetryTimes", "recover_retry_times": "RecoverRetryTimes", "retry_items": "ItemOptions.Retry",
+		"max_instances": "MaxInstances", "max_task_instance_num": "Options.MaxWorkers", "yr.get_instance": "yr.Find",
+	},
+}
+
+// OptionName returns, for messages, what the job's language calls an option or a function of Python's.
+func (j *Job) OptionName(python string) string {
+	return cmp.Or(optionNames[j.Language][python], python)
 }
 
 // LanguageOf returns the language of the job's workers with these options.

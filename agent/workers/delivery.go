@@ -19,6 +19,9 @@ import (
 // abortTimeout is how long a worker may take to answer the RECALL for an aborted call. User code can keep it from answering.
 const abortTimeout = time.Second
 
+// unwindGrace is how long a canceled Go function may take to return, unless its options name a time.
+const unwindGrace = 5 * time.Second
+
 // recallTimeout is how long a worker may take to answer RECALL before its waiting calls are taken without an answer.
 const recallTimeout = 100 * time.Millisecond
 
@@ -321,6 +324,9 @@ func (w *Worker) failLost(c *calls.Call, e Exit) {
 
 // Abort implements calls.Worker. It kills a worker that runs nothing but this call; the calls behind it run elsewhere.
 func (w *Worker) Abort(c *calls.Call, cause error) {
+	if w.unwinds() {
+		w.sendMessage(wire.Cancel, &wirepb.Cancel{Ids: [][]byte{c.ID[:]}})
+	}
 	if w.load.Concurrency > 1 || !w.Instance.IsZero() {
 		c.StopGenerator()
 		return
@@ -335,8 +341,28 @@ func (w *Worker) Abort(c *calls.Call, cause error) {
 		w.Changed()
 		w.recall()
 	default:
-		w.Stop("its task was stopped: " + cause.Error())
+		w.stopAborted("its task was stopped: " + cause.Error())
 	}
+}
+
+// unwinds reports whether the worker's functions can return by themselves when they are canceled.
+func (w *Worker) unwinds() bool {
+	return w.Instance.IsZero() && w.Connected() && w.ending == "" && w.Job.LanguageOf(w.Options) == "go"
+}
+
+// stopAborted ends a pool worker whose call was aborted. A Go function first gets time for its deferred calls.
+func (w *Worker) stopAborted(reason string) {
+	p, inPool := w.owner.(*pool)
+	if !inPool || !w.unwinds() {
+		w.Stop(reason)
+		return
+	}
+	grace := unwindGrace
+	if ms := w.Options.GetGraceMs(); ms > 0 {
+		grace = wire.Milliseconds(ms)
+	}
+	p.remove(w)
+	w.Shutdown(reason, grace, false)
 }
 
 // checkAborted lets the progress page decide if the worker has not answered RECALL in time.
@@ -351,7 +377,7 @@ func (w *Worker) checkAborted() {
 
 func (w *Worker) killIfAborted(running uint64) {
 	if slices.Contains(w.aborted, running) && w.load.Len() > 0 {
-		w.Stop("its task was stopped")
+		w.stopAborted("its task was stopped")
 	}
 	w.aborted = nil
 }

@@ -294,10 +294,10 @@ func (p *pool) wake() {
 func (p *pool) limit() (left int, option string, value int) {
 	left = math.MaxInt
 	if most := int(p.claim.Options.GetMaxInstances()); most > 0 {
-		left, option, value = most-len(p.starting)-len(p.workers), "max_instances", most
+		left, option, value = most-len(p.starting)-len(p.workers), p.key.job.OptionName("max_instances"), most
 	}
 	if j := p.key.job; j.MaxWorkers > 0 && j.MaxWorkers-j.Count(jobs.Worker) < left {
-		left, option, value = j.MaxWorkers-j.Count(jobs.Worker), "max_task_instance_num", j.MaxWorkers
+		left, option, value = j.MaxWorkers-j.Count(jobs.Worker), j.OptionName("max_task_instance_num"), j.MaxWorkers
 	}
 	return left, option, value
 }

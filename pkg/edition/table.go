@@ -53,6 +53,7 @@ const (
 	JavaLockReuse           Rule = "java-lock-reuse"
 	JavaKeys                Rule = "java-keys"
 	GoFields                Rule = "go-fields"
+	GoErrors                Rule = "go-errors"
 	ChildTenant             Rule = "child-tenant"
 	ActorThreads            Rule = "actor-threads"
 	ThreadCircles           Rule = "thread-circles"
@@ -266,6 +267,11 @@ var table = []Change{
 		Rule: GoFields, Scope: Program, Since: "0.6", Option: "a field, a pointer or a map",
 		Old: "Go drops a field that its struct lacks, and reads `None` as a zero value",
 		New: "Go refuses a value that its type cannot hold",
+	},
+	{
+		Rule: GoErrors, Scope: Program, Since: "0.6", Option: "`yr.RegisterError`",
+		Old: "`errors.Is` compares type and text where it cannot recognize the error of a Go function",
+		New: "`errors.Is` never compares texts",
 	},
 	{
 		Rule: ChildTenant, Scope: Program, Since: "0.6", Option: "`tenant_id`",

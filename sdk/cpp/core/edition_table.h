@@ -103,6 +103,9 @@ constexpr Rule kJavaKeys{"java-keys", "0.6",
 constexpr Rule kGoFields{"go-fields", "0.6",
     "Go drops a field that its struct lacks, and reads `None` as a zero value",
     "Go refuses a value that its type cannot hold"};
+constexpr Rule kGoErrors{"go-errors", "0.6",
+    "`errors.Is` compares type and text where it cannot recognize the error of a Go function",
+    "`errors.Is` never compares texts"};
 constexpr Rule kChildTenant{"child-tenant", "0.6",
     "a forked or spawned child of a Python program ignores the tenant in its parent's `Config`",
     "a child has the tenant that its parent has named"};
@@ -150,6 +153,7 @@ constexpr Rule kRules[] = {
     kJavaLockReuse,
     kJavaKeys,
     kGoFields,
+    kGoErrors,
     kChildTenant,
     kActorThreads,
     kThreadCircles,

@@ -1,10 +1,6 @@
 package yr
 
-import (
-	"strings"
-
-	core "yr/pkg/yr"
-)
+import core "yr/pkg/yr"
 
 // Error is what every method returns when it fails: what was being done, a public code, what
 // stood in the way and what to do.
@@ -37,30 +33,3 @@ const (
 	DeadlineExceeded    = core.DeadlineExceeded    // the context's deadline has passed
 	Finalized           = core.Finalized           // the client is closed
 )
-
-// Exception is what a function raised; errors.As finds it.
-type Exception struct {
-	Class     string // "ValueError"; from Go the type of the error, or "panic"
-	Message   string
-	Traceback string // as its language prints it
-}
-
-func (e *Exception) Error() string {
-	if e.Message == "" {
-		return e.Class
-	}
-	return e.Class + ": " + e.Message
-}
-
-// exception reads what a worker says: a line with class and message, an empty one, the traceback.
-// The message may have lines, and an empty one, itself.
-func exception(text string) *Exception {
-	said, traceback := text, ""
-	if at := strings.Index(text, "\n\nTraceback "); at >= 0 {
-		said, traceback = text[:at], text[at+2:]
-	} else if at := strings.LastIndex(text, "\n\n"); at >= 0 {
-		said, traceback = text[:at], text[at+2:]
-	}
-	class, message, _ := strings.Cut(said, ": ")
-	return &Exception{Class: class, Message: message, Traceback: traceback}
-}

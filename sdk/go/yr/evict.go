@@ -98,7 +98,7 @@ func (o *object) located(v *wire.Value, err error) {
 	}
 	request.value = *v
 	request.value.Data, request.value.Contains = slices.Clone(v.Data), nil
-	request.err = (&object{name: "get", value: request.value, err: err}).failure()
+	request.err = (&object{name: "get", value: request.value, err: err}).failure(nil)
 	o.place, o.request = v.Place, nil
 	close(request.done)
 }

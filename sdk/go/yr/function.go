@@ -60,7 +60,8 @@ func (f *Function) With(o InvokeOptions) *Function {
 // Call starts the function. It returns at once, but while 32 768 calls of this client have not
 // ended, or while the daemon is away, it waits. Whatever goes wrong is the error of the [Ref].
 //
-// The call ends with ctx: it is cancelled then, also while it runs. Of the arguments nothing is kept.
+// The call ends with ctx: it is canceled then, also while it runs. The context of a function in Go ends first, and its
+// worker is killed after [InvokeOptions].Grace. Of the arguments nothing is kept.
 // If ctx has an OpenTelemetry span, the call's span is its child.
 func (f *Function) Call(ctx context.Context, args ...any) *Ref {
 	t, err := f.target()

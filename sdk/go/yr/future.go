@@ -41,6 +41,10 @@ func Put[T any](ctx context.Context, c *Client, value T) (Future[T], error) {
 // Range iterates over the items of a generator, which is a function that returns an iterator. See [Each].
 func Range[T any](ctx context.Context, call Future[iter.Seq2[T, error]]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
+		if call.Ref == nil {
+			yield(*new(T), errNoRef)
+			return
+		}
 		items := call.items.Swap(nil)
 		if items == nil {
 			err := core.E("range", core.ParamInvalid, "only the caller can read a generator, and only once")
@@ -55,7 +59,15 @@ type Arg[T any] interface {
 	argument(*T) any
 }
 
-func (f Future[T]) argument(*T) any { return f.Ref }
+func (f Future[T]) argument(*T) any {
+	if f.Ref == nil {
+		return missingArgument{}
+	}
+	return f.Ref
+}
+
+// missingArgument is a zero Future, which would otherwise arrive as nil.
+type missingArgument struct{}
 
 // Value makes an [Arg] of a value that is at hand.
 func Value[T any](value T) Arg[T] { return constant[T]{value} }

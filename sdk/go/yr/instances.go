@@ -101,14 +101,14 @@ func (is *instances) event(_ wire.Header, body []byte) {
 		m.id, m.create, m.deps = now, nil, nil
 		is.known[now] = append(is.known[now], m)
 		if state != core.StateRunning {
-			m.err = eventError("create "+m.name, e)
+			m.err = is.eventError("create "+m.name, e)
 		}
 		close(m.ready)
 	}
 	if state.Ended() {
 		for _, m := range is.known[id] {
 			if !isClosed(m.over) {
-				m.why = eventError(m.name, e)
+				m.why = is.eventError(m.name, e)
 				close(m.over)
 			}
 		}
@@ -122,7 +122,7 @@ func (is *instances) event(_ wire.Header, body []byte) {
 	}
 }
 
-func eventError(op string, e *wirepb.InstanceEvent) error {
+func (is *instances) eventError(op string, e *wirepb.InstanceEvent) error {
 	o := object{name: op, value: wire.Value{Kind: wire.Failed, Code: core.Code(e.GetStatus().GetCode()), Data: []byte(e.GetStatus().GetMessage())}}
 	if len(e.GetError()) > 0 {
 		o.value.Data = e.GetError()
@@ -132,7 +132,7 @@ func eventError(op string, e *wirepb.InstanceEvent) error {
 	if o.value.Code == core.OK {
 		o.value.Code = core.InstanceExited
 	}
-	return o.failure()
+	return o.failure(is.c.session)
 }
 
 // joined gives every instance its number again. In another session those that are being made never

@@ -109,7 +109,7 @@ func (it *Items) Next(ctx context.Context) (*Ref, error) {
 			}
 			return newRef(it.c, o), nil
 		case over:
-			if err := it.o.failure(); err != nil {
+			if err := it.o.failure(it.c.session); err != nil {
 				return nil, err
 			}
 			return nil, io.EOF

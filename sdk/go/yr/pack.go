@@ -43,6 +43,9 @@ func (p *pack) free() {
 // add serialises the arguments of a call.
 func (p *pack) add(args []any) error {
 	for _, arg := range args {
+		if _, isMissing := arg.(missingArgument); isMissing {
+			return errNoRef
+		}
 		if r := asRef(arg); r != nil {
 			p.refs = append(p.refs, r)
 		}

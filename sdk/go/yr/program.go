@@ -1,6 +1,6 @@
 package yr
 
-// A program that is its own worker: the functions that it registers, and the point at which a worker leaves main.
+// A program that is its own worker: its executable, and the point at which a worker leaves main.
 
 import (
 	"bytes"
@@ -25,32 +25,7 @@ const (
 	tokenVariable     = "YR_WORKER_TOKEN" //nolint:gosec // its name
 )
 
-var (
-	// registered has the functions by their names without the package. It does not change once mainCalled is set.
-	registered = map[string][]*routine{}
-	mainCalled atomic.Bool
-)
-
-// Register makes top-level functions callable in workers. A function that returns a pointer can also be the
-// constructor of instances, all of whose exported methods are then callable. Register is called before [Main], in main
-// or in an init function.
-//
-// A function may take a context first, and may return a value, an error, or both. Register panics if it is given a
-// closure, because the captured variables would not reach the worker.
-func Register(functions ...any) {
-	if mainCalled.Load() {
-		panic("yr.Register is called after yr.Main, where no worker gets; call it before")
-	}
-	for _, f := range functions {
-		pkg, name := symbolOf(f)
-		if name == "" || strings.ContainsAny(name, ".[-") {
-			panic(fmt.Sprintf("yr.Register: %s (%T) is no top-level function without type parameters; wrap it in one", name, f))
-		}
-		if _, err := findRoutine(pkg, name); err != nil {
-			registered[name] = append(registered[name], newRoutine(pkg, name, reflect.ValueOf(f)))
-		}
-	}
-}
+var mainCalled atomic.Bool
 
 // Main runs the program's own logic, unless a node has started this process as a worker. A worker serves calls
 // instead, and exits. Whatever comes before Main runs in every worker, which has no command-line arguments.
@@ -79,37 +54,6 @@ func exit(err error) {
 		os.Exit(1)
 	}
 	os.Exit(0)
-}
-
-// symbolOf returns the import path and the name of a function, or nothing if f is none.
-func symbolOf(f any) (pkg, name string) {
-	v := reflect.ValueOf(f)
-	if v.Kind() != reflect.Func || v.IsNil() {
-		return "", ""
-	}
-	full := runtime.FuncForPC(v.Pointer()).Name()
-	folder := full[:strings.LastIndex(full, "/")+1]
-	pkg, name, _ = strings.Cut(full[len(folder):], ".")
-	return folder + pkg, name
-}
-
-// findRoutine looks up a registered function. Other languages name no package, or write it before the name.
-func findRoutine(pkg, name string) (*routine, error) {
-	if dot := strings.LastIndex(name, "."); dot >= 0 {
-		pkg, name = name[:dot], name[dot+1:]
-	}
-	candidates := registered[name]
-	if pkg == "" && len(candidates) > 1 {
-		return nil, core.E(name, core.UserCodeLoad,
-			"several packages have this function; write %s.%s, for example", candidates[0].pkg, name)
-	}
-	for _, r := range candidates {
-		if pkg == "" || r.pkg == pkg {
-			return r, nil
-		}
-	}
-	return nil, core.E(qualified(pkg, name), core.UserCodeLoad,
-		"the program %s has not registered this function; pass it to yr.Register before yr.Main", filepath.Base(os.Args[0]))
 }
 
 // exitIfStrayWorker ends a worker that has run into the program's own logic.

@@ -26,6 +26,9 @@ type Ref struct {
 	items   atomic.Pointer[Items] // of a typed call of a generator, until Range takes them
 }
 
+// errNoRef is the error of a nil Ref, which a zero Future has.
+var errNoRef = core.E("future", core.ParamInvalid, "it is zero, or comes from a zero Handle; use one that Call or Put has returned")
+
 // newRef makes the Ref of a reference that was counted.
 func newRef(c *Client, o *object) *Ref {
 	r := &Ref{c: c, o: o}
@@ -34,9 +37,19 @@ func newRef(c *Client, o *object) *Ref {
 }
 
 // ObjectID is what lists, logs and `yr why` call the object.
-func (r *Ref) ObjectID() core.ID { return r.o.id }
+func (r *Ref) ObjectID() core.ID {
+	if r == nil {
+		return core.ID{}
+	}
+	return r.o.id
+}
 
-func (r *Ref) String() string { return r.o.name }
+func (r *Ref) String() string {
+	if r == nil {
+		return "<nil>"
+	}
+	return r.o.name
+}
 
 // Release gives the reference back now, and not at garbage collection. The Ref is not to be used any more. The node
 // learns of a release within a second.
@@ -44,6 +57,9 @@ func (r *Ref) String() string { return r.o.name }
 // A result from another node stays in memory until it is released, so that it outlives that node. An object with a
 // [View] stays in memory too. Other objects are spilled to disk when shared memory is short.
 func (r *Ref) Release() {
+	if r == nil {
+		return
+	}
 	r.cleanup.Stop()
 	r.c.objects.drop(r.o)
 	if items := r.items.Swap(nil); items != nil {
@@ -53,15 +69,21 @@ func (r *Ref) Release() {
 
 // Wait waits until the object has a value, and returns why there will be none.
 func (r *Ref) Wait(ctx context.Context) error {
+	if r == nil {
+		return errNoRef
+	}
 	defer runtime.KeepAlive(r)
 	if err := r.c.objects.await(ctx, r.o); err != nil {
 		return err
 	}
-	return r.o.failure()
+	return r.o.failure(r.c.session)
 }
 
 // Done is closed when a call has ended, well or not. To wait for a Ref that came in a value, use Wait.
 func (r *Ref) Done() <-chan struct{} {
+	if r == nil {
+		return closed
+	}
 	if r.c.worker != nil && !isClosed(r.o.ready) && !r.o.isWatched.Swap(true) {
 		go func() { _ = r.Wait(context.Background()) }() // the worker cannot see a wait for the channel
 	}
@@ -175,8 +197,8 @@ func (v *View) Release() {
 	v.bytes, v.segment, v.r = nil, nil, nil
 }
 
-// failure is why there is no value; nil if there is one.
-func (o *object) failure() error {
+// failure is why there is no value; nil if there is one. The receiver is that of an Exception.
+func (o *object) failure(receiver *session.Session) error {
 	v := &o.value
 	switch {
 	case o.err != nil:
@@ -186,7 +208,7 @@ func (o *object) failure() error {
 	case v.Serialized:
 		return core.E(o.name, v.Code, "it raised an exception that only Python reads")
 	case v.Code == core.UserException:
-		return &Error{Op: o.name, Code: v.Code, Err: exception(string(v.Data))}
+		return &Error{Op: o.name, Code: v.Code, Err: exception(string(v.Data), receiver)}
 	case v.Code == core.DeadlineExceeded:
 		return &Error{Op: o.name, Code: v.Code, Msg: string(v.Data), Err: context.DeadlineExceeded}
 	}

@@ -1,6 +1,6 @@
 package yr
 
-// Calling a user's function by reflection, and describing how it has failed.
+// Calling a user's function by reflection.
 
 import (
 	"cmp"
@@ -8,18 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"runtime/debug"
 	"slices"
-	"strings"
 
 	"yr/pkg/portable"
 	core "yr/pkg/yr"
-)
-
-const (
-	// tracebackHead ends the message in the text of an exception.
-	tracebackHead = "\n\nTraceback (Go):\n"
-	maxMessage    = 32 << 10 // bytes of an error's message that reach the caller
 )
 
 var contextType, errorType = reflect.TypeFor[context.Context](), reflect.TypeFor[error]()
@@ -96,43 +88,5 @@ func (r *routine) raised(returned reflect.Value) error {
 	if detailed := fmt.Sprintf("%+v", err); detailed != err.Error() { // some packages record a stack in their errors
 		traceback += detailed
 	}
-	return &Exception{Class: fmt.Sprintf("%T", err), Message: err.Error(), Traceback: traceback}
-}
-
-// causes lists the innermost errors of err, which are those that [Exception.Is] finds.
-func causes(err error) (lines string) {
-	switch e := err.(type) { //nolint:errorlint // it walks the chain itself
-	case *Exception:
-		return e.Traceback + "\n"
-	case interface{ Unwrap() []error }:
-		for _, inner := range e.Unwrap() {
-			lines += causes(inner)
-		}
-		return lines
-	}
-	if inner := errors.Unwrap(err); inner != nil {
-		return causes(inner)
-	}
-	return causeLine(err)
-}
-
-func causeLine(err error) string { return fmt.Sprintf("caused by %T %.1000q\n", err, err) }
-
-// Is reports whether a Go function has returned or wrapped an error with the type and the text of target, such as
-// io.EOF or a variable that was made by errors.New.
-func (e *Exception) Is(target error) bool {
-	return strings.Contains(e.Traceback, "\n"+causeLine(target))
-}
-
-// panicked describes a recovered panic, or with nil a call of runtime.Goexit. It is called by the deferred function.
-func panicked(recovered any) *Exception {
-	if recovered == nil {
-		recovered = "the function called runtime.Goexit"
-	}
-	return &Exception{Class: "panic", Message: fmt.Sprint(recovered), Traceback: string(debug.Stack())}
-}
-
-// text is the inverse of the function exception.
-func (e *Exception) text() string {
-	return fmt.Sprintf("%s: %.*s%s%.*s", e.Class, maxMessage, e.Message, tracebackHead, maxMessage, e.Traceback)
+	return &Exception{Class: fmt.Sprintf("%T", err), Message: err.Error(), Traceback: traceback, report: reportOf(err)}
 }

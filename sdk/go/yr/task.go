@@ -175,7 +175,7 @@ func (t *task) arguments(r *routine) ([]reflect.Value, error) {
 			defer segment.Release()
 			values[i] = segment.At(v.Place)
 		case wire.Failed:
-			return nil, (&object{name: "argument", value: v}).failure()
+			return nil, (&object{name: "argument", value: v}).failure(t.w.c.session)
 		default:
 			values[i] = v.Data
 		}

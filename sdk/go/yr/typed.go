@@ -150,8 +150,7 @@ func resolve(f any, options []InvokeOptions) (r *routine, chosen InvokeOptions, 
 	if len(options) == 1 {
 		chosen = options[0]
 	}
-	pkg, name := symbolOf(f)
-	if r, err = findRoutine("", pkg+"."+name); err != nil {
+	if r, err = findRoutine("", qualified(routineName(f))); err != nil {
 		return nil, chosen, err
 	}
 	return r, chosen, r.uncallable
@@ -175,6 +174,9 @@ func create[T any](ctx context.Context, c *Client, constructor any, options []In
 }
 
 func methodCallee[R any](instance *Instance, m any) callee[R] {
+	if instance == nil {
+		return callee[R]{}
+	}
 	_, name := symbolOf(m)
 	_, method, _ := strings.Cut(name, ").")
 	if method == "" || strings.ContainsAny(method, ".-") {
@@ -186,6 +188,8 @@ func methodCallee[R any](instance *Instance, m any) callee[R] {
 // hot: once per call.
 func (e *callee[R]) call(ctx context.Context, args ...any) Future[R] {
 	switch {
+	case e.c == nil: // a zero Remote, or a method of a zero Handle
+		return Future[R]{}
 	case reflect.TypeFor[R]().Kind() == reflect.Func:
 		ref := newRef(e.c, failed("generator", core.E("get", core.ParamInvalid, "the function is a generator; read it with yr.Range")))
 		ref.items.Store(e.items(ctx, args))

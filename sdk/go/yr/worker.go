@@ -347,16 +347,20 @@ func (w *worker) requestStop(request *wirepb.Shutdown) {
 	}
 }
 
-// shutDown ends the instance within its grace period.
+// shutDown ends the instance, or lets a canceled function return, within the grace period.
 func (w *worker) shutDown(request *wirepb.Shutdown) error {
 	grace := wire.Milliseconds(request.GetGraceMs())
-	if grace < 0 || w.isStateless() {
+	if grace < 0 || grace == 0 && w.isStateless() {
 		grace = defaultGrace
+	}
+	limit := lastCalls
+	if w.isStateless() {
+		limit = grace
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, grace)
 	defer cancel()
 	time.AfterFunc(grace+lastCalls, func() { exit(fmt.Errorf("it has not stopped within %s", grace)) }) // the daemon may be gone
-	isIdle := w.awaitRunning()
+	isIdle := w.awaitRunning(limit)
 	var err error
 	if h := w.hosted.Load(); h != nil {
 		err = h.shutDown(ctx, request.GetSave() && isIdle)
@@ -368,19 +372,22 @@ func (w *worker) shutDown(request *wirepb.Shutdown) error {
 }
 
 // awaitRunning starts no more tasks, and reports whether the running ones have ended in time.
-func (w *worker) awaitRunning() bool {
+func (w *worker) awaitRunning(limit time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.isStopping = true
-	isOverdue := w.isStateless()
-	time.AfterFunc(lastCalls, func() {
+	isOverdue := false
+	time.AfterFunc(limit, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		isOverdue = true
 		w.advanced.Broadcast()
 	})
-	for len(w.running) > 0 && !isOverdue {
+	for slices.ContainsFunc(w.running, w.isAwaited) && !isOverdue {
 		w.advanced.Wait()
 	}
 	return len(w.running) == 0
 }
+
+// isAwaited reports whether a stopping worker waits for a task. A function runs again elsewhere, unless it was canceled.
+func (w *worker) isAwaited(t *task) bool { return !w.isStateless() || t.ctx.Err() != nil }

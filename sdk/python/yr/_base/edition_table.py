@@ -39,6 +39,7 @@ class Rule:
     JAVA_LOCK_REUSE = "java-lock-reuse"
     JAVA_KEYS = "java-keys"
     GO_FIELDS = "go-fields"
+    GO_ERRORS = "go-errors"
     CHILD_TENANT = "child-tenant"
     ACTOR_THREADS = "actor-threads"
     THREAD_CIRCLES = "thread-circles"
@@ -197,6 +198,11 @@ CHANGES = {
         "0.6",
         "Go drops a field that its struct lacks, and reads `None` as a zero value",
         "Go refuses a value that its type cannot hold",
+    ),
+    Rule.GO_ERRORS: (
+        "0.6",
+        "`errors.Is` compares type and text where it cannot recognize the error of a Go function",
+        "`errors.Is` never compares texts",
     ),
     Rule.CHILD_TENANT: (
         "0.6",

@@ -33,6 +33,7 @@ public final class EditionRules {
   public static final String JAVA_LOCK_REUSE = "java-lock-reuse";
   public static final String JAVA_KEYS = "java-keys";
   public static final String GO_FIELDS = "go-fields";
+  public static final String GO_ERRORS = "go-errors";
   public static final String CHILD_TENANT = "child-tenant";
   public static final String ACTOR_THREADS = "actor-threads";
   public static final String THREAD_CIRCLES = "thread-circles";
