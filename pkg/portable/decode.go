@@ -537,6 +537,9 @@ func (d *decoder) setStruct(v reflect.Value, t token, depth int) error {
 func (d *decoder) setField(v reflect.Value, f *field, depth int) error {
 	outer := d.field
 	d.field = f
+	if d.ReplacesFields && outer == nil {
+		reach(v, f.index).SetZero()
+	}
 	if err := d.into(reach(v, f.index), depth); err != nil {
 		return yr.E(f.name, yr.Deserialization, "%v", err)
 	}

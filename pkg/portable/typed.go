@@ -20,6 +20,9 @@ type Reader struct {
 	Refer func(yr.ID) any // as for Decode
 	Owner any             // is passed to every Scanner
 
+	// ReplacesFields sets each field of the outermost struct to zero before it is read, so that a map keeps no old entry.
+	ReplacesFields bool
+
 	ReadsPickles bool // of plain data; a daemon does not, because a small pickle can take much memory
 
 	// OnLoss returns the error of a Loss, or nil to go on without that part. A daemon has none, so that it can read what
@@ -92,13 +95,13 @@ func (d *decoder) setByPosition(v reflect.Value, t token, depth int) error {
 	return nil
 }
 
-// ClearFields sets the fields that travel to zero, if v is a struct. Decoding does not touch the omitted ones.
-func ClearFields(v reflect.Value) {
+// ClearOmitted sets the fields to zero that are left out when they are zero, if v is a struct.
+func ClearOmitted(v reflect.Value) {
 	if v.Kind() != reflect.Struct {
 		return
 	}
 	for _, f := range fieldsOf(v.Type()).list {
-		if value, present := f.in(v); present {
+		if value, present := f.in(v); present && f.omitEmpty {
 			value.SetZero()
 		}
 	}
