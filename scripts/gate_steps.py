@@ -18,7 +18,7 @@ CORES = 2
 HANG_SECONDS = 4 * 3600  # the timeout of a target only ends what hangs, and a first run also installs much
 BUILD = ["scripts/setup.sh", "scripts/build.sh", "python3 scripts/gotests.py"]
 # A tier does not install or build this, and lets a few of the step's tests skip without it.
-AGAINST_SKIPS = {"dashboard": ["make -s docs"], "java": setup("java21"), "system": [*SDKS, *setup("llm")]}
+AGAINST_SKIPS = {"dashboard": ["make -s docs"], "java": setup("java25"), "system": [*SDKS, *setup("llm")]}
 
 
 @dataclass

@@ -10,7 +10,7 @@
 #   - with `scripts/setup.sh cpp` and `java`: the Debian packages below that those SDKs are built with; Maven keeps its
 #     libraries in ~/.m2; conda-forge's GCC 8 and glibc 2.17, into build/tools
 #   - with `scripts/setup.sh pythons VERSION...`: conda-forge's Pythons, into build/tools
-#   - with `scripts/setup.sh java21`: conda-forge's Java 21 for the tests of virtual threads, into build/tools
+#   - with `scripts/setup.sh java25`: conda-forge's Java 25, unless one is installed, into build/tools
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
 #   - with `scripts/setup.sh poetry`: Poetry for the test of poetry.lock, into build/tools
 #   - with `scripts/setup.sh guide`: PostgreSQL, Redis and the wheels for the test of docs/deploy-an-existing-project.md
@@ -296,7 +296,10 @@ case ${1:-} in
     need qemu-system-aarch64:qemu-system-arm aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu flex:flex bison:bison bc:bc \
       cpio:cpio xz:xz-utils
     ;;
-  java21) conda_forge java21 "openjdk 21.*" || die "conda-forge did not deliver Java 21, which the tests of virtual threads need" ;;
+  java25)
+    grep -qsE '^JAVA_VERSION="(2[5-9]|[3-9][0-9])' /usr/lib/jvm/*/release || conda_forge java25 "openjdk 25.*" ||
+      die "conda-forge did not deliver Java 25, which the tests of virtual threads and of Unsafe need"
+    ;;
   pythons) pythons "${@:2}" ;;
   free-threaded)
     conda_forge free-threaded "python 3.14.*" "python_abi 3.14.* *_cp314t" pip ||
@@ -469,5 +472,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|java21|pythons VERSION...|containers|nvidia-hook|nixl|mooncake|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|places|free-threaded|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|java25|pythons VERSION...|containers|nvidia-hook|nixl|mooncake|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|places|free-threaded|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

@@ -62,9 +62,7 @@ ROWS = {
     "Converted": Row(
         "int cents = 5;", "long amount = 500;" + convert('fields.put("amount", 100L * (int) fields.remove("cents"));')
     ),
-    "ConversionFails": Row(
-        "int cents = 5;", convert('throw new IllegalStateException("no rate");'), "4003 .*no rate"
-    ),
+    "ConversionFails": Row("int cents = 5;", convert('throw new IllegalStateException("no rate");'), "4003 .*no rate"),
     "Record": Row(
         "record R(String from, String to) {}" + holding('new R("ada", "bob")'),
         "record R(int cents, String to, String from) {}" + holding('new R(0, "bob", "ada")'),

@@ -63,18 +63,31 @@ def test_a_killed_driver_leaves_no_worker(node):
 def run_waiters(node, threads: str, interrupts: str) -> None:
     command = node.java("-Djdk.virtualThreadScheduler.maxPoolSize=1", "org.yuanrong.test.Waiters", threads, interrupts)
     if threads == "virtual":
-        command[0] = java_with_virtual_threads(command[0])
+        command[0] = java_at_least(21, command[0])
     assert re.search(r"^\(pid=\d+\) the worker waits$", node.run(*command), re.MULTILINE)
 
 
-def java_with_virtual_threads(default: str) -> Path:
-    installed = [*sorted(Path("/usr/lib/jvm").glob("*/bin/java")), ROOT / "build/tools/java21/lib/jvm/bin/java"]
+def java_at_least(least: int, default: str) -> Path:
+    installed = [*sorted(Path("/usr/lib/jvm").glob("*/bin/java")), ROOT / "build/tools/java25/lib/jvm/bin/java"]
     for java in (Path(shutil.which(default) or default).resolve(), *installed):
         release = java.parents[1] / "release"
         version = release.exists() and re.search(r'JAVA_VERSION="(\d+)', release.read_text())
-        if version and int(version[1]) >= 21:
+        if version and int(version[1]) >= least:
             return java
-    pytest.skip("virtual threads need Java 21; type `scripts/setup.sh java21`, or name one with YR_TEST_JAVA")
+    pytest.skip(f"it needs Java {least}; type `scripts/setup.sh java25`, or name one with YR_TEST_JAVA")
+
+
+@pytest.mark.parametrize(("unsafe", "same_worker"), [("warn", True), ("deny", True), ("deny", False)])
+def test_java_25_runs_without_warnings(node, unsafe, same_worker):
+    """A worker on the default Java may use Unsafe, and must write the same bytes."""
+    default = node.java()[0]
+    java, option = java_at_least(25, default), f"--sun-misc-unsafe-memory-access={unsafe}"
+    worker = (java, f"{option} {BRIEF_JVM[0]}") if same_worker else (shutil.which(default), BRIEF_JVM[0])
+    _, *arguments = node.java("--enable-native-access=ALL-UNNAMED", option, "org.yuanrong.test.NewJvm", *worker)
+    output = node.run("sh", "-c", '"$@" 2>&1', "sh", java, *arguments)
+    version = re.fullmatch(r"worker: ([\d.]+)\n", output)
+    assert version, output
+    assert not same_worker or int(version[1]) >= 25
 
 
 @pytest.mark.parametrize("threads", ["platform", "virtual"])

@@ -187,6 +187,7 @@ final class Graph extends Kryo {
   }
 
   private static Graph take(boolean keepsClasses) {
+    UnsafeAccess.configure();
     Graph idle = IDLE.poll();
     Graph graph = idle == null ? new Graph() : idle;
     graph.keepsClasses = keepsClasses;

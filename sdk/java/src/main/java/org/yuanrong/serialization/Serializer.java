@@ -58,6 +58,7 @@ public class Serializer {
   }
 
   private static ObjectMapper newMapper() {
+    UnsafeAccess.configure();
     ExtensionTypeCustomDeserializers extensions = new ExtensionTypeCustomDeserializers();
     extensions.addCustomDeser(REFERENCE, ObjectRef::received);
     extensions.addCustomDeser(TimestampExtensionModule.EXT_TYPE, Serializer::readInstant);

@@ -54,6 +54,7 @@ public final class TypedKeys {
 
   /** Returns null if no form follows the first value. */
   private static byte[] formIn(byte[] bytes) {
+    UnsafeAccess.configure();
     try (MessageUnpacker unpacker = MessagePack.newDefaultUnpacker(bytes)) {
       unpacker.skipValue();
       if (!unpacker.hasNext() || unpacker.getNextFormat().getValueType() != ValueType.BINARY) {
