@@ -7,8 +7,8 @@ ccache := $(shell command -v ccache)
 export CCACHE_BASEDIR := $(root)
 MAKEFLAGS += --silent --no-print-directory
 
-.PHONY: all cpp devices nixl java languages behaviors cpp-sdk java-sdk sanitized-sdk
-all: cpp devices java languages behaviors
+.PHONY: all cpp devices nixl java languages behaviors upgrades cpp-sdk java-sdk sanitized-sdk
+all: cpp devices java languages behaviors upgrades
 
 cpp-sdk:
 	$(root)/scripts/cpp.sh build
@@ -63,8 +63,8 @@ java:
 languages: cpp-sdk java-sdk
 	$(MAKE) -C languages CXX='$(ccache) $(CXX)'
 
-behaviors: cpp-sdk java-sdk
-	$(MAKE) -C languages/behaviors CXX='$(ccache) $(CXX)'
+behaviors upgrades: cpp-sdk java-sdk
+	$(MAKE) -C languages/$@ CXX='$(ccache) $(CXX)'
 
 # The drivers of the mixed test, which `all` leaves out because that test is long. Go's driver has C++ workers.
 mixed := $(build)/mixed

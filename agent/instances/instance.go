@@ -56,12 +56,16 @@ type Instance struct {
 	name       name
 	handles    handles
 	move       move
+	upgrade    *upgrade             // nil unless it is getting another build
 	renewAt    time.Time            // of its saved state
 	record     *wirepb.KeptInstance // set if it outlives its home
 	stored     bool                 // its record was written
 	reclaiming bool                 // after an outage, it is not known yet whether another node has recreated it
 	yielded    bool                 // another node has recovered it, and owns its saved state
 	leaving    bool                 // this node shuts down, and the leader will recreate it
+
+	wantsUpgrade bool // if another instance has its name, that one is to get its build
+	readsRecord  bool // after a restart of the daemon
 
 	proxy   *proxy    // set if its home is another node
 	aliasOf *Instance // set if its calls go to another Instance
@@ -207,7 +211,7 @@ func (in *Instance) checkTimeouts() {
 	case !in.recoverBy.IsZero() && now.After(in.recoverBy):
 		in.fail(yr.StateFatal, in.errorf(yr.InstanceExited,
 			"its process ended, and it could not be restarted within %d ms (RECOVER_RETRY_TIMEOUT): %s", o.GetRecoverTimeoutMs(), in.waitReason()))
-	case idle > 0 && in.state == yr.StateRunning && in.queue.pending == 0 && in.worker.IdleFor().Seconds() > float64(idle):
+	case idle > 0 && in.state == yr.StateRunning && in.queue.pending == 0 && in.upgrade == nil && in.worker.IdleFor().Seconds() > float64(idle):
 		in.terminate(yr.InstanceEvicted, fmt.Sprintf("evicted after idle for more than %d seconds", idle))
 	}
 }
@@ -229,7 +233,7 @@ func (in *Instance) failWith(state yr.InstanceState, v wire.Value) {
 }
 
 func (in *Instance) endWith(state yr.InstanceState, v wire.Value) {
-	if in.state.Ended() {
+	if in.state.Ended() || in.rollsBack(&v) {
 		return
 	}
 	reason := string(v.Data)
@@ -286,6 +290,7 @@ func (in *Instance) finish() {
 		return
 	}
 	in.endMove()
+	in.endUpgrade(in.errorf(yr.InstanceExited, "it has ended: %s", in.reason))
 	if !in.yielded && !in.outlivesNode() {
 		in.deleteRecord()
 		in.updateSavedState(keys.Delete, 0)

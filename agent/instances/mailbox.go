@@ -129,6 +129,8 @@ func (m mailbox) WaitReason() string {
 		return "its instance is " + in.state.String() + ": " + in.waitReason()
 	case in.worker == nil:
 		return "its instance has no worker"
+	case in.upgrade != nil:
+		return "its instance is being upgraded"
 	default:
 		return fmt.Sprintf("its instance works on %d calls before it", in.queue.pending+in.worker.Tasks()-1)
 	}
@@ -212,7 +214,7 @@ func (in *Instance) dispatchLane(l *lane) {
 
 func (in *Instance) mayDeliver() bool {
 	w, l := in.worker, in.table.loop
-	return w != nil && in.state == yr.StateRunning && in.move.next == nil && !l.Recovering() &&
+	return w != nil && in.state == yr.StateRunning && in.move.next == nil && in.upgrade == nil && !l.Recovering() &&
 		w.Open() && w.Load().Takes(cmp.Or(in.queue.duration.Estimate, dispatch.Window), false, l.Now())
 }
 

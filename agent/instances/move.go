@@ -9,6 +9,7 @@ import (
 	"yr/agent/keys"
 	"yr/agent/objects"
 	"yr/agent/workers"
+	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/scheduler"
 	"yr/store"
@@ -18,12 +19,8 @@ import (
 // worker has answered everything, the instance saves its state, and only then does the worker stop. If an earlier step
 // fails, the instance continues where it is.
 
-const (
-	// saveMethod exists on every Python instance. It saves the state and returns the references in it.
-	saveMethod = "__yr_save__"
-	// planTTL is a little longer than the leader reserves the resources of a placement.
-	planTTL = 3 * time.Second
-)
+// planTTL is a little longer than the leader reserves the resources of a placement.
+const planTTL = 3 * time.Second
 
 // move is the state of a move.
 type move struct {
@@ -52,7 +49,7 @@ func (in *Instance) beginMove() (obstacle string) {
 		return "it cannot be restarted without " + in.restartOption() + "; end it, or wait for its end"
 	case in.constructor == nil:
 		return "what it was made of was lost in a crash of the daemon of node " + string(l.Node) + "; end it"
-	case in.state != yr.StateRunning || m.next != nil || !m.Due(l.Now()):
+	case in.state != yr.StateRunning || m.next != nil || in.upgrade != nil || !m.Due(l.Now()):
 		return m.Reason
 	}
 	next := owner{in}.NewWorker()
@@ -159,12 +156,18 @@ func (in *Instance) saveAndStop(obstacle string) {
 	}
 }
 
-func (in *Instance) callSave(done func(obstacle string)) {
+// deliverSave has an idle worker save its state. The result is held until endMove.
+func (in *Instance) deliverSave() *objects.Object {
 	t := in.table
-	c := t.opt.Calls.NewInternal(in.job, mailbox{in}, saveMethod)
-	result := t.opt.Objects.Expect(c.ID.Return(0))
-	t.opt.Objects.Hold(result)
-	in.move.saved = result
+	c := t.opt.Calls.NewInternal(in.job, mailbox{in}, wire.SaveMethod)
+	in.move.saved = t.opt.Objects.Expect(c.ID.Return(0))
+	t.opt.Objects.Hold(in.move.saved)
+	in.worker.Deliver(c, in.queue.duration.Estimate)
+	return in.move.saved
+}
+
+func (in *Instance) callSave(done func(obstacle string)) {
+	result := in.deliverSave()
 	result.Waiters = append(result.Waiters, objects.Callback(func(error) {
 		switch {
 		case result.State != store.Failed:
@@ -175,7 +178,6 @@ func (in *Instance) callSave(done func(obstacle string)) {
 			done(string(result.Value.Bytes))
 		}
 	}))
-	in.worker.Deliver(c, in.queue.duration.Estimate)
 }
 
 func (in *Instance) checkHasSaved(done func(obstacle string)) {

@@ -33,7 +33,7 @@ func (in *Instance) claimName() {
 	t.named[key].endIfUnreachable()
 	if first := t.named[key]; first != nil {
 		if in.checkClass(first.id, first.class, t.loop.Node) {
-			in.becomeAlias(first)
+			in.join(first.id, nil, first.build(), first.resolve)
 		}
 		return
 	}
@@ -107,14 +107,16 @@ func (in *Instance) followHolder(holder names.Record) {
 			in.fail(yr.StateFatal, yr.E("create "+in.label(), yr.InstanceDuplicated,
 				"the name is taken by instance %s on node %s, which does not answer for it; try again", holder.Instance, holder.Node))
 		case in.checkClass(id, found.GetClass(), holder.Node):
-			first := t.proxyByTag(id, in.job)
-			first.descriptor, first.handles.objectID = found.GetDescriptor_(), found.GetHandleObject()
-			in.becomeAlias(first)
+			in.join(id, t.opt.Peers.Connect(holder.Node), found.GetBuild(), func() *Instance {
+				first := t.proxyByTag(id, in.job)
+				first.descriptor, first.handles.objectID = found.GetDescriptor_(), found.GetHandleObject()
+				return first
+			})
 		}
 	})
 }
 
-func (in *Instance) becomeAlias(first *Instance) {
+func (in *Instance) becomeAlias(first *Instance, build []string) {
 	in.aliasOf = first
 	if in.handles.object == nil || in.handles.uncounted {
 		first.AddUncountedHandle()
@@ -126,7 +128,7 @@ func (in *Instance) becomeAlias(first *Instance) {
 		first.watch(s)
 		s.Send(wire.Instance, 0, &wirepb.InstanceEvent{
 			InstanceId: in.id[:], State: first.wireState(), BoundTo: first.id[:], Descriptor_: first.descriptor,
-			HandleObject: first.handles.objectID,
+			HandleObject: first.handles.objectID, Build: build,
 		})
 	}
 	in.watchers = nil
@@ -181,6 +183,7 @@ func (t *Table) HandleLookup(s *calls.Caller, corr uint64, m *wirepb.Lookup) {
 		found = &wirepb.Found{
 			Found: in.state == yr.StateRunning, InstanceId: in.id[:], Descriptor_: in.descriptor, Language: in.job.LanguageOf(in.options),
 			State: in.wireState(), Ordered: in.options.GetOrdered(), Class: in.class, HandleObject: in.handles.objectID,
+			Build: in.build(),
 		}
 	}
 	respond := func(local bool) {

@@ -3,6 +3,7 @@ package instances
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"yr/agent/workers"
@@ -57,14 +58,16 @@ func (t *Table) Recover(w *workers.Worker, m *wirepb.Create, stage workers.Stage
 // restarting too. m is what its worker has kept.
 func (in *Instance) recoverRecord(m *wirepb.Create) {
 	t := in.table
+	in.readsRecord = true
 	t.loop.Serial(in.job.Tenant, func(ctx context.Context) {
 		record, err := t.readRecord(ctx, in.id)
 		t.loop.Do(func() {
+			in.readsRecord = err != nil
 			switch {
 			case in.state.Ended():
 			case err != nil:
 				t.loop.After(recordInterval, func() { in.recoverRecord(m) })
-			case record == nil:
+			case record == nil, yr.Node(record.GetNode()) == t.loop.Node && in.hasOtherBuildThan(record):
 				in.rewriteRecord(m)
 			case yr.Node(record.GetNode()) == t.loop.Node:
 				in.record, in.stored = record, true
@@ -78,6 +81,12 @@ func (in *Instance) recoverRecord(m *wirepb.Create) {
 			}
 		})
 	})
+}
+
+// hasOtherBuildThan reports whether the daemon has crashed between the start of a new build and its record.
+func (in *Instance) hasOtherBuildThan(record *wirepb.KeptInstance) bool {
+	stored := record.GetCreate().GetOptions()
+	return stored.GetFunction() != in.options.GetFunction() || !slices.Equal(uploads(stored), uploads(in.options))
 }
 
 func (in *Instance) rewriteRecord(m *wirepb.Create) {

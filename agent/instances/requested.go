@@ -25,6 +25,8 @@ func (in *Instance) immovableBecause() string {
 		return "its constructor's arguments were lost in a crash of the daemon; create it again"
 	case in.state != yr.StateRunning || in.worker == nil || in.table.loop.Recovering():
 		return "it is not running now; see `yr why " + in.id.String() + "`"
+	case in.upgrade != nil:
+		return "it is being upgraded; try again"
 	case in.move.inFlight || in.move.next != nil:
 		return "it is being moved already"
 	}

@@ -42,6 +42,8 @@ type Options struct {
 	Names    *names.Client
 	Keys     Keys
 	Records  Records // nil: no instance outlives its home
+
+	RequireRelease func(feature, release string) error // fails while some node is older; may be nil
 }
 
 // Table is the set of instances.
@@ -119,6 +121,7 @@ func (t *Table) Create(
 	o := m.GetOptions()
 	m.CodeId, m.Name, m.Language = code.ID, cmp.Or(m.GetName(), code.Name), o.GetLanguage()
 	o.Namespace = cmp.Or(o.GetNamespace(), s.Job.Namespace)
+	wantsUpgrade := takeUpgradeOption(o)
 	in, err := t.create(s, id, s.Job, code, m)
 	if err != nil {
 		return nil, err
@@ -135,6 +138,13 @@ func (t *Table) Create(
 		prepare(in.constructor)
 	}
 	in.prepareRecord(m)
+	if in.wantsUpgrade = wantsUpgrade; wantsUpgrade {
+		if err := in.checkUpgradeRequest(); err != nil {
+			in.record = nil
+			in.fail(yr.StateScheduleFailed, err)
+			return in, nil
+		}
+	}
 	in.begin()
 	return in, nil
 }
@@ -142,11 +152,24 @@ func (t *Table) Create(
 // maxKeptByWorker bounds the code and the arguments that a worker keeps of its instance. SDKs pass larger ones as objects.
 const maxKeptByWorker = 1 << 20
 
-func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, m *wirepb.Create) (in *Instance, err error) {
-	in = t.newInstance(id, j)
+func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, m *wirepb.Create) (*Instance, error) {
+	in := t.newInstance(id, j)
+	if err := in.define(s, code, m); err != nil {
+		return nil, err
+	}
+	if previous := t.instances[id]; previous != nil {
+		in.replace(previous)
+	} else {
+		t.add(in)
+	}
+	return in, nil
+}
+
+// define gives the instance the options and the constructor of a CREATE.
+func (in *Instance) define(s *calls.Caller, code *jobs.Code, m *wirepb.Create) (err error) {
 	in.describe(m.GetOptions(), m)
 	kept := &wirepb.Create{
-		InstanceId: id[:], CodeId: m.GetCodeId(), Name: in.class, Language: m.GetLanguage(), Options: in.options, Descriptor_: in.descriptor,
+		InstanceId: in.id[:], CodeId: m.GetCodeId(), Name: in.class, Language: m.GetLanguage(), Options: in.options, Descriptor_: in.descriptor,
 	}
 	if in.restartable() && len(code.Blob)+len(m.GetArgs()) <= maxKeptByWorker {
 		kept.Code, kept.Symbol, kept.Args = code.Blob, code.Symbol, m.GetArgs()
@@ -157,22 +180,17 @@ func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, 
 	}
 	in.encoded, err = proto.Marshal(kept)
 	if err != nil {
-		return nil, yr.Wrap("create "+in.class, yr.ParamInvalid, err)
+		return yr.Wrap("create "+in.class, yr.ParamInvalid, err)
 	}
-	in.constructor, err = t.opt.Calls.NewConstructor(s, id, j, constructor{mailbox{in}}, code, m)
+	in.constructor, err = in.table.opt.Calls.NewConstructor(s, in.id, in.job, constructor{mailbox{in}}, code, m)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	in.constructor.SaveArguments() // its creator may release them, and repeats the CREATE after a crash
 	if in.restartable() && in.options.GetEndWithHandles() {
 		in.blueprint = &blueprint{message: m, code: code}
 	}
-	if previous := t.instances[id]; previous != nil {
-		in.replace(previous)
-	} else {
-		t.add(in)
-	}
-	return in, nil
+	return nil
 }
 
 // replace lists the instance of a resent CREATE, and takes over the handles and calls that have arrived before it.

@@ -76,6 +76,7 @@ func (o owner) Constructed(w *workers.Worker, values []wire.Value) bool {
 	in.endMove()
 	in.setState(yr.StateRunning, "")
 	in.writeRecord("")
+	in.endUpgrade(nil)
 	in.notifyWatchers()
 	if !in.restartable() {
 		in.releaseConstructor()
@@ -130,6 +131,7 @@ func (o owner) WorkerExited(w *workers.Worker, e workers.Exit) {
 	switch {
 	case in.stopping():
 		in.finish()
+	case in.continuesUpgrade(w, e):
 	case !e.Connected:
 		cause := w.StartError("create "+in.class, "its worker", e)
 		if in.demand.Failed(w, cause) || in.constructor == nil {
@@ -153,6 +155,9 @@ func (in *Instance) mayRestart() bool {
 func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
 	if in.move.next != nil {
 		in.endMove()
+	}
+	if u := in.upgrade; u != nil && u.old == w {
+		in.refuseUpgrade(yr.Unavailable, "its worker has ended meanwhile; try again")
 	}
 	if e.Evacuated {
 		in.moves++

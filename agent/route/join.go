@@ -196,7 +196,7 @@ func (s *Session) welcome(p Peer, resumed bool, inherited *wirepb.Hello) {
 		Version: uint32(p.Version), Job: string(s.caller.Job.ID), Node: string(r.opt.Node), NodeIp: r.opt.NodeIP,
 		ResumeToken: r.resumeToken(s.ID()), Credit: calls.DriverCredit, CountsHandles: true, SecondHolders: true,
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
-		ExtendedCalls: true, CallControl: true, ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
+		ExtendedCalls: true, CallControl: true, Upgrades: true, ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
 		KeyPromises: true, RepeatsWrites: true, ActorCalls: s.actorCalls != nil,
 		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,

@@ -2,9 +2,12 @@ package route
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"yr/agent/instances"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
@@ -30,6 +33,17 @@ func (r *Router) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPaus
 		return moved, yr.E(op, yr.DeadlineExceeded, "the move has not ended yet, and continues; see `yr why %s`", id)
 	}
 	return moved, err
+}
+
+// upgrade handles the request of a peer on which a program has asked for the upgrade of an instance.
+func (s *Session) upgrade(corr uint64, next *wirepb.KeptInstance) {
+	s.r.instances.Upgrade(next, func(err error) {
+		response := &wirepb.HandedOver{}
+		if err != nil {
+			response.Code, response.Reason = int32(yr.CodeOf(err)), strings.ToValidUTF8(yr.Reason(err), "?")
+		}
+		s.caller.Send(wire.HandedOver, corr, response)
+	})
 }
 
 // RefusedMemory is objects.Table.Refused.

@@ -159,6 +159,10 @@ func (s *Session) handlePeerMessage(f *frame) error {
 	case *wirepb.Unreserve:
 		return r.capacity.Groups().Unreserve(p.Node, m)
 	case *wirepb.HandOver:
+		if m.GetUpgrade() != nil {
+			s.upgrade(f.Corr, m.GetUpgrade())
+			return nil
+		}
 		return s.takeOver(f.Corr, m)
 	case *wirepb.Heirs:
 		if f.Corr == objects.Withdrawal {

@@ -174,7 +174,7 @@ func New(opt Options) *Router {
 	})
 	r.instances = instances.New(r.loop, instances.Options{
 		Peers: r.peers, Objects: r.objects, Capacity: r.capacity, Jobs: r.jobs, Calls: r.calls, Workers: r.workers,
-		Names: r.names, Keys: r.data, Records: opt.Keeper,
+		Names: r.names, Keys: r.data, Records: opt.Keeper, RequireRelease: opt.RequireRelease,
 	})
 	r.objects.Attach(r.calls, r.data)
 	return r

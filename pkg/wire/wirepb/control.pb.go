@@ -483,6 +483,7 @@ type Welcome struct {
 	ActorCalls      bool                   `protobuf:"varint,24,opt,name=actor_calls,json=actorCalls,proto3" json:"actor_calls,omitempty"`           // this session may send ACTOR_CALL
 	RepeatsWrites   bool                   `protobuf:"varint,25,opt,name=repeats_writes,json=repeatsWrites,proto3" json:"repeats_writes,omitempty"`  // it knows KeyUpdate.caller in a conditional write
 	Inherited       *Hello                 `protobuf:"bytes,26,opt,name=inherited,proto3" json:"inherited,omitempty"`                                // env_vars, runtime_env and interpreter with those of Hello.started_by; a resuming HELLO has them
+	Upgrades        bool                   `protobuf:"varint,180,opt,name=upgrades,proto3" json:"upgrades,omitempty"`                                // it knows the extension "upgrade" of an instance
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -703,6 +704,13 @@ func (x *Welcome) GetInherited() *Hello {
 		return x.Inherited
 	}
 	return nil
+}
+
+func (x *Welcome) GetUpgrades() bool {
+	if x != nil {
+		return x.Upgrades
+	}
+	return false
 }
 
 func (x *Welcome) GetLimits() bool {
@@ -2752,6 +2760,7 @@ type Found struct {
 	State         uint32                 `protobuf:"varint,5,opt,name=state,proto3" json:"state,omitempty"`
 	Ordered       bool                   `protobuf:"varint,6,opt,name=ordered,proto3" json:"ordered,omitempty"`
 	Class         string                 `protobuf:"bytes,7,opt,name=class,proto3" json:"class,omitempty"`                                     // what its class is called
+	Build         []string               `protobuf:"bytes,180,rep,name=build,proto3" json:"build,omitempty"`                                   // of a detached instance: the URIs of its uploaded code, if that is known
 	HandleObject  []byte                 `protobuf:"bytes,190,opt,name=handle_object,json=handleObject,proto3" json:"handle_object,omitempty"` // as in Options
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2834,6 +2843,13 @@ func (x *Found) GetClass() string {
 		return x.Class
 	}
 	return ""
+}
+
+func (x *Found) GetBuild() []string {
+	if x != nil {
+		return x.Build
+	}
+	return nil
 }
 
 func (x *Found) GetHandleObject() []byte {
@@ -3066,6 +3082,7 @@ type InstanceEvent struct {
 	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"`                                      // between nodes: it comes back if its node is lost
 	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`                                    // between nodes: it is not here; its unanswered calls have not run, and the records know where it is
 	Class         string                 `protobuf:"bytes,9,opt,name=class,proto3" json:"class,omitempty"`                                     // between nodes: what its class is called
+	Build         []string               `protobuf:"bytes,180,rep,name=build,proto3" json:"build,omitempty"`                                   // with bound_to: as in Found
 	Cause         string                 `protobuf:"bytes,150,opt,name=cause,proto3" json:"cause,omitempty"`                                   // of a failed creation: the status message without the operation and the class
 	HandleObject  []byte                 `protobuf:"bytes,190,opt,name=handle_object,json=handleObject,proto3" json:"handle_object,omitempty"` // as in Options
 	unknownFields protoimpl.UnknownFields
@@ -3163,6 +3180,13 @@ func (x *InstanceEvent) GetClass() string {
 		return x.Class
 	}
 	return ""
+}
+
+func (x *InstanceEvent) GetBuild() []string {
+	if x != nil {
+		return x.Build
+	}
+	return nil
 }
 
 func (x *InstanceEvent) GetCause() string {
@@ -5296,6 +5320,7 @@ type HandOver struct {
 	Workers       bool                   `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`  // give the workers here no more work, and move their instances
 	Instance      *KeptInstance          `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // be its home; answered when it runs, or has ended
 	Tenants       []string               `protobuf:"bytes,4,rep,name=tenants,proto3" json:"tenants,omitempty"`   // one for each of the objects, or none before 0.6.0
+	Upgrade       *KeptInstance          `protobuf:"bytes,180,opt,name=upgrade,proto3" json:"upgrade,omitempty"` // not of a drain: give your instance with this ID this build; answered when that has ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5358,11 +5383,19 @@ func (x *HandOver) GetTenants() []string {
 	return nil
 }
 
+func (x *HandOver) GetUpgrade() *KeptInstance {
+	if x != nil {
+		return x.Upgrade
+	}
+	return nil
+}
+
 type HandedOver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Objects       []byte                 `protobuf:"bytes,1,opt,name=objects,proto3" json:"objects,omitempty"`                                                                            // IDs that do not depend on the asking node any more
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`                                                                              // why one of the others does
 	Workers       map[uint32]string      `protobuf:"bytes,3,rep,name=workers,proto3" json:"workers,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by number: why their instances do not move now
+	Code          int32                  `protobuf:"varint,180,opt,name=code,proto3" json:"code,omitempty"`                                                                               // of an upgrade that has failed, with reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5416,6 +5449,13 @@ func (x *HandedOver) GetWorkers() map[uint32]string {
 		return x.Workers
 	}
 	return nil
+}
+
+func (x *HandedOver) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
 }
 
 // Heirs says who has objects of nodes that were drained.
@@ -6726,7 +6766,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\x85\b\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xa2\b\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6759,7 +6799,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\vactor_calls\x18\x18 \x01(\bR\n" +
 	"actorCalls\x12%\n" +
 	"\x0erepeats_writes\x18\x19 \x01(\bR\rrepeatsWrites\x12,\n" +
-	"\tinherited\x18\x1a \x01(\v2\x0e.yr.wire.HelloR\tinherited\x12\x16\n" +
+	"\tinherited\x18\x1a \x01(\v2\x0e.yr.wire.HelloR\tinherited\x12\x1b\n" +
+	"\bupgrades\x18\xb4\x01 \x01(\bR\bupgrades\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
@@ -6985,7 +7026,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06Lookup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xe6\x01\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xfd\x01\n" +
 	"\x05Found\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\fR\n" +
@@ -6996,7 +7037,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\blanguage\x18\x04 \x01(\tR\blanguage\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\rR\x05state\x12\x18\n" +
 	"\aordered\x18\x06 \x01(\bR\aordered\x12\x14\n" +
-	"\x05class\x18\a \x01(\tR\x05class\x12$\n" +
+	"\x05class\x18\a \x01(\tR\x05class\x12\x15\n" +
+	"\x05build\x18\xb4\x01 \x03(\tR\x05build\x12$\n" +
 	"\rhandle_object\x18\xbe\x01 \x01(\fR\fhandleObject\"m\n" +
 	"\x04Kill\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
@@ -7014,7 +7056,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\rR\x06detail\"\xbd\x02\n" +
+	"\x06detail\x18\x03 \x01(\rR\x06detail\"\xd4\x02\n" +
 	"\rInstanceEvent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
 	"instanceId\x12\x14\n" +
@@ -7028,6 +7070,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x04kept\x18\a \x01(\bR\x04kept\x12\x14\n" +
 	"\x05moved\x18\b \x01(\bR\x05moved\x12\x14\n" +
 	"\x05class\x18\t \x01(\tR\x05class\x12\x15\n" +
+	"\x05build\x18\xb4\x01 \x03(\tR\x05build\x12\x15\n" +
 	"\x05cause\x18\x96\x01 \x01(\tR\x05cause\x12$\n" +
 	"\rhandle_object\x18\xbe\x01 \x01(\fR\fhandleObject\"Q\n" +
 	"\bShutdown\x12\x19\n" +
@@ -7221,17 +7264,19 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\adevices\x18\x02 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x1a>\n" +
 	"\x10ThousandthsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x8b\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xbd\x01\n" +
 	"\bHandOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x18\n" +
 	"\aworkers\x18\x02 \x01(\bR\aworkers\x121\n" +
 	"\binstance\x18\x03 \x01(\v2\x15.yr.wire.KeptInstanceR\binstance\x12\x18\n" +
-	"\atenants\x18\x04 \x03(\tR\atenants\"\xb6\x01\n" +
+	"\atenants\x18\x04 \x03(\tR\atenants\x120\n" +
+	"\aupgrade\x18\xb4\x01 \x01(\v2\x15.yr.wire.KeptInstanceR\aupgrade\"\xcb\x01\n" +
 	"\n" +
 	"HandedOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12:\n" +
-	"\aworkers\x18\x03 \x03(\v2 .yr.wire.HandedOver.WorkersEntryR\aworkers\x1a:\n" +
+	"\aworkers\x18\x03 \x03(\v2 .yr.wire.HandedOver.WorkersEntryR\aworkers\x12\x13\n" +
+	"\x04code\x18\xb4\x01 \x01(\x05R\x04code\x1a:\n" +
 	"\fWorkersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x1d\n" +
@@ -7531,29 +7576,30 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	79, // 50: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
 	49, // 51: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
 	69, // 52: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	80, // 53: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 54: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	81, // 55: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	57, // 56: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 57: yr.wire.Hire.options:type_name -> yr.wire.Options
-	82, // 58: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	27, // 59: yr.wire.Hired.status:type_name -> yr.wire.Status
-	83, // 60: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	84, // 61: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	57, // 62: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	27, // 63: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	58, // 64: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 65: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	57, // 66: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	85, // 67: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	86, // 68: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
-	11, // 69: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
-	52, // 70: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	69, // 53: yr.wire.HandOver.upgrade:type_name -> yr.wire.KeptInstance
+	80, // 54: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 55: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	81, // 56: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	57, // 57: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 58: yr.wire.Hire.options:type_name -> yr.wire.Options
+	82, // 59: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	27, // 60: yr.wire.Hired.status:type_name -> yr.wire.Status
+	83, // 61: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	84, // 62: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	57, // 63: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	27, // 64: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	58, // 65: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 66: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	57, // 67: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	85, // 68: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	86, // 69: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
+	11, // 70: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
+	52, // 71: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	72, // [72:72] is the sub-list for method output_type
+	72, // [72:72] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }

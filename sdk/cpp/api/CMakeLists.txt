@@ -12,7 +12,7 @@ yr_ship(yr-api)
 # Parsing MessagePack's and JSON's headers takes longer than compiling most of these files, so they share that.
 set_target_properties(yr-api PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 set_source_files_properties(buffers.cpp calls.cpp crash.cpp exception.cpp group.cpp handle.cpp hetero.cpp instance.cpp
-  kv.cpp kv_store.cpp numbers.cpp stream.cpp
+  kv.cpp kv_store.cpp numbers.cpp state_layouts.cpp stream.cpp
   libraries.cpp local.cpp objects.cpp registry.cpp serdes.cpp task.cpp worker.cpp PROPERTIES UNITY_GROUP calls)
 set_source_files_properties(collective.cpp collective_group.cpp collective_mesh.cpp parallel_for.cpp
   PROPERTIES UNITY_GROUP parallel)

@@ -1,5 +1,6 @@
 #include "api/errors.h"
 #include "api/registry.h"
+#include "api/state_layouts.h"
 #include "api/values.h"
 #include "api/worker.h"
 #include "yr/core/state.h"
@@ -33,6 +34,12 @@ bool HostedInstance::Recover(const ClassType &type) {
     return std::atoi(runtime_.Info("restarts").c_str()) > 0 && Restore(type, DEFAULT_SAVE_LOAD_STATE_TIMEOUT);
 }
 
+bool HostedInstance::CheckOthersState(const ClassType &type) {
+    const std::string other = runtime_.Info("extension.yr_check_state");
+    if (!other.empty()) Read(other, type, DEFAULT_SAVE_LOAD_STATE_TIMEOUT, true);
+    return !other.empty();
+}
+
 void HostedInstance::Adopt(void *object, const ClassType &type) {
     if (!object) throw Exception::InstanceIdEmptyException("the factory of " + TypeName(type.type) + " returned null");
     Replace({object, &type});
@@ -64,7 +71,9 @@ void HostedInstance::Save(int timeoutSec) {
         throw Exception::UserCodeException(NotRegistered(TypeName(object.type->type) + " checkpoint func").Msg() +
                                            "; to be saved, a class needs a default constructor and a public YR_STATE");
     }
+    StateLayouts layouts;
     Output state = checkpoint(object.pointer);
+    layouts.AppendTo(state.packed);
     Require(yr_state_save(runtime_.session(), runtime_.Info("instance").c_str(), state.packed.data(),
                           state.packed.size(), ToMilliseconds(timeoutSec)));
     std::lock_guard lock(mutex_);
@@ -77,23 +86,27 @@ void HostedInstance::Load(int timeoutSec) {
 }
 
 bool HostedInstance::Restore(const ClassType &type, int timeoutSec) {
+    void *object = Read(runtime_.Info("instance"), type, timeoutSec, false);
+    if (!object) return false;
+    Replace({object, &type});
+    RunHook(FunctionManager::Singleton().GetRecoverCallbackFunction(type), object, type);
+    return true;
+}
+
+void *HostedInstance::Read(const std::string &instance, const ClassType &type, int timeoutSec, bool strict) {
     yr_view state{};
-    Require(yr_state_load(runtime_.session(), runtime_.Info("instance").c_str(), ToMilliseconds(timeoutSec), &state));
+    Require(yr_state_load(runtime_.session(), instance.c_str(), ToMilliseconds(timeoutSec), &state));
     const std::unique_ptr<yr_view, void (*)(yr_view *)> release(&state, yr_view_release);
-    if (!state.data) return false;
-    const FunctionManager &registry = FunctionManager::Singleton();
-    const auto recover = registry.GetRecoverFunction(type.type);
+    if (!state.data) return nullptr;
+    const auto recover = FunctionManager::Singleton().GetRecoverFunction(type.type);
     if (!recover) throw NotRegistered(TypeName(type.type) + " recover func");
     PackedInput input(state.data, state.size);
-    void *object = nullptr;
     try {
-        object = recover(input.Object());
+        StateLayouts layouts(state.data, state.size, strict);
+        return recover(input.Object());
     } catch (const std::exception &cause) {
         input.Mismatch(type.type, cause);
     }
-    Replace({object, &type});
-    RunHook(registry.GetRecoverCallbackFunction(type), object, type);
-    return true;
 }
 
 void HostedInstance::ShutDown(int graceSec, bool save) {

@@ -44,6 +44,8 @@ std::string TypeAndCauses() {
     return text;
 }
 
+constexpr std::string_view kSaveMethod = "__yr_save__";  // the node calls it before an upgrade
+
 }  // namespace
 
 Task::Task(Runtime &runtime, const yr_task &task)
@@ -56,7 +58,12 @@ Task::Task(Runtime &runtime, const yr_task &task)
 // hot
 void Task::Run(HostedInstance &instance) {
     if (task_.what == YR_TASK_METHOD) {
-        const auto method = instance.Find({static_cast<const char *>(task_.method.data), task_.method.size});
+        const std::string name(static_cast<const char *>(task_.method.data), task_.method.size);
+        if (name == kSaveMethod) {
+            instance.Save(DEFAULT_SAVE_LOAD_STATE_TIMEOUT);
+            return Succeed(Output(true));
+        }
+        const auto method = instance.Find(name);
         return Invoke(*method.function, method.self);
     }
     const RegisteredFunction *function = FunctionManager::Singleton().GetNormalFunction(task_.symbol);
@@ -76,7 +83,7 @@ void Task::Construct(const RegisteredFunction &factory, HostedInstance &instance
             }
         });
     }
-    if (!instance.Recover(*factory.product)) {
+    if (!instance.CheckOthersState(*factory.product) && !instance.Recover(*factory.product)) {
         Invoke(factory, nullptr);
         instance.Adopt(made_, *factory.product);
     }

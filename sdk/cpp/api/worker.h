@@ -30,6 +30,8 @@ public:
 
     /// Restores the object that an earlier process of the instance has saved; false if there is none.
     bool Recover(const ClassType &type);
+    /// Reads the state of the instance that is to get this build; false if the worker was not started for that.
+    bool CheckOthersState(const ClassType &type);
     /// Takes ownership of the factory's object, and saves it if the instance is to be recovered.
     void Adopt(void *object, const ClassType &type);
     /// Throws 2002 if the object has no such member.
@@ -51,6 +53,8 @@ private:
     Object Existing(const char *operation);
     void Replace(Object object);
     bool Restore(const ClassType &type, int timeoutSec);
+    /// Returns a new object with an instance's saved state, or null if there is none.
+    void *Read(const std::string &instance, const ClassType &type, int timeoutSec, bool strict);
 
     Runtime &runtime_;
 

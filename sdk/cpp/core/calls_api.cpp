@@ -123,6 +123,8 @@ yr_code yr_lookup(yr_session *session, const char *name, const char *name_space,
         const std::string response = Find(From(session), lock, name, Of(name_space), After(timeout_ms));
         From(session).Check();
         const ProtoReader message(response);
+        WarnOfOtherBuild(From(session), message.Text(F::kInstanceId), message.Text(F::kLanguage),
+                         message.Items(F::kBuild));
         auto keep = [&](uint32_t field) {
             return From(session).Get<Descriptions>().texts.emplace(message.Text(field)).first->c_str();
         };

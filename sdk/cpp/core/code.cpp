@@ -1,5 +1,8 @@
 #include "core/code.h"
 
+#include <algorithm>
+#include <set>
+
 #include "core/boolean.h"
 #include "core/code_files.h"
 #include "core/edition.h"
@@ -18,7 +21,9 @@ constexpr auto kLeaderWaitTime = 300s;         // for the masters, if the progra
 
 struct UploadedPaths : Part {
     explicit UploadedPaths(Session &) {}
-    std::string parts;  // JSON objects, separated by commas
+    std::string parts;                          // JSON objects, separated by commas
+    std::set<std::string, std::less<>> uris;    // of all uploads in the program's own language
+    std::set<std::string, std::less<>> warned;  // instances of another build
 };
 
 std::string JoinParts(const std::string &first, const std::string &second) {
@@ -67,11 +72,16 @@ std::string UploadParts(Session &session, const std::function<void(CodeFinder &)
     std::string parts;
     for (const CodePart &part : finder.Finish()) {
         if (session.node().temporary.running() && IsInstalledSdk(part)) continue;  // it would slow down every run
+        const std::string uri = StorePackage(session, part.Pack());
+        if (part.language == session.config().language) {
+            Lock lock = session.Enter();
+            session.Get<UploadedPaths>().uris.insert(uri);
+        }
         parts = JoinParts(parts, JsonOfTexts({{"language", part.language},
                                               {"path", part.path},
                                               {"file", std::string(Utf8(part.file, "a file name in " + part.path))},
                                               {"name", std::string(Utf8(part.name, "a file name in " + part.path))},
-                                              {"uri", StorePackage(session, part.Pack())}}));
+                                              {"uri", uri}}));
     }
     return parts;
 } catch (const Error &e) {
@@ -100,6 +110,18 @@ void AddUploads(Session &session, Options &options) {
     if (parts.empty() || own.size() < 2 || own[0] != '{') return;  // the node refuses what is no object
     const std::string members(Trim(own.substr(1)));
     options.wire.Text(pb::Options::kRuntimeEnv, "{\"code\":[" + parts + (members == "}" ? "]" : "],") + members);
+}
+
+void WarnOfOtherBuild(Session &session, Bytes instance, Bytes language, const std::vector<Bytes> &build) {
+    UploadedPaths &own = session.Get<UploadedPaths>();
+    const auto is_own = [&](Bytes uri) { return own.uris.count(uri) != 0; };
+    if (own.uris.empty() || language != session.config().language || std::all_of(build.begin(), build.end(), is_own))
+        return;
+    if (!own.warned.emplace(instance).second) return;
+    std::fprintf(stderr,
+                 "yr: instance %s runs another build than this program; to give it this one, create it with "
+                 "the extension upgrade=true\n",
+                 std::string(instance).c_str());
 }
 
 }  // namespace yr::core

@@ -19,7 +19,7 @@ namespace Welcome { enum { kVersion = 1, kJob = 2, kNode = 3, kNodeIp = 4, kResu
     kAssignment = 13, kStoreCapacity = 14, kPrefix = 15, kChecksKeys = 16, kTls = 17, kMemoryOnly = 18,
     kTraces = 19, kSampleRatio = 20, kEdition = 21, kKeyPromises = 22, kTenant = 23, kActorCalls = 24,
     kRepeatsWrites = 25, kInherited = 26, kLimits = 120, kKnowsImages = 121, kSecondHolders = 155,
-    kExtendedCalls = 160, kCallControl = 170, kCountsHandles = 190 }; }
+    kExtendedCalls = 160, kCallControl = 170, kUpgrades = 180, kCountsHandles = 190 }; }
 namespace LabelTest { enum { kOp = 1, kKey = 2, kValues = 3 }; }
 namespace Affinity { enum { kKind = 1, kType = 2, kScope = 3, kTests = 4 }; }
 namespace Port { enum { kNumber = 1, kProtocol = 2 }; }
@@ -47,11 +47,11 @@ namespace Create { enum { kNumber = 1, kInstanceId = 2, kCodeId = 3, kName = 4, 
 namespace Bind { enum { kNumber = 1, kInstanceId = 2, kCounted = 190, kFailIfUnreachable = 191 }; }
 namespace Lookup { enum { kName = 1, kNamespace = 2, kTenant = 3 }; }
 namespace Found { enum { kFound = 1, kInstanceId = 2, kDescriptor = 3, kLanguage = 4, kState = 5, kOrdered = 6,
-    kClass = 7, kHandleObject = 190 }; }
+    kClass = 7, kBuild = 180, kHandleObject = 190 }; }
 namespace Kill { enum { kInstanceId = 1, kWait = 2, kForce = 190, kRestart = 191 }; }
 namespace Cancel { enum { kIds = 1, kForce = 2, kRecursive = 3, kInterrupt = 160, kRaise = 170, kJob = 171 }; }
 namespace InstanceEvent { enum { kInstanceId = 1, kState = 2, kBoundTo = 3, kStatus = 4, kError = 5,
-    kDescriptor = 6, kKept = 7, kMoved = 8, kClass = 9, kCause = 150, kHandleObject = 190 }; }
+    kDescriptor = 6, kKept = 7, kMoved = 8, kClass = 9, kCause = 150, kBuild = 180, kHandleObject = 190 }; }
 namespace Shutdown { enum { kGraceMs = 1, kReason = 2, kSave = 3 }; }
 namespace LeaseRequest { enum { kSize = 1, kWish = 2, kWaitMs = 3, kWaitedMs = 4, kForResult = 5 }; }
 namespace MapRequest { enum { kResumeToken = 1, kSegment = 2, kGeneration = 3, kWritable = 4 }; }

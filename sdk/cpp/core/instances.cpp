@@ -1,5 +1,6 @@
 // The instances that a session has made or bound: their numbers, and whether they run.
 #include "core/calls.h"
+#include "core/code.h"
 #include "core/fields.h"
 #include "core/json.h"
 #include "core/worker.h"
@@ -37,6 +38,8 @@ void CheckName(const Options &options, Bytes job_namespace) {
 InstanceSpec Calls::Prepare(Lock &lock, Options options, const yr_arguments &given) {
     namespace F = pb::Create;
     CheckName(options, session_.Fact("namespace"));
+    if (options.upgrade && !session_.welcome().upgrades)
+        throw Error(YR_INVALID, "the node's version of yr cannot upgrade an instance; install a newer one");
     objects_.ResolveIds(lock, given.by_value, given.nby_value);
     objects_.ResolveIds(lock, given.value.contains, given.value.ncontains);
     ProtoWriter create;
@@ -129,6 +132,8 @@ void Calls::OnInstance(const Frame &frame) {
     Instance &instance = known->second;
     if (Bytes first = event.Text(pb::InstanceEvent::kBoundTo); !first.empty() && first != Of(instance.real)) {
         instance.real = ParseId(first);
+        WarnOfOtherBuild(session_, first, ProtoReader(instance.create).Text(pb::Create::kLanguage),
+                         event.Items(pb::InstanceEvent::kBuild));
         instance.create.clear();
         Bind(instance.real).aliases.push_back(&instance);
     }

@@ -56,6 +56,7 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.inline_put_max = message.Int(F::kInlinePutMax);
     welcome.inline_result_max = message.Int(F::kInlineResultMax);
     welcome.store_capacity = message.Int(F::kStoreCapacity);
+    welcome.upgrades = message.Int(F::kUpgrades);
     welcome.checks_keys = message.Int(F::kChecksKeys);
     welcome.memory_only = message.Int(F::kMemoryOnly);
     welcome.second_holders = message.Int(F::kSecondHolders);

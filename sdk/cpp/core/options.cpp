@@ -155,6 +155,8 @@ private:
             options_.limited = true;
         } else if (key == "lifecycle") {
             Set({F::kDetached, kInstances}, setting.value == "detached");
+        } else if (key == "upgrade") {
+            options_.upgrade = setting.value == "true";
         } else if (key == "idle_timeout") {
             Set({F::kIdleTimeoutS, kInstances}, setting.Integer());
         } else if (key == "GRACEFUL_SHUTDOWN_TIME") {

@@ -18,7 +18,7 @@ struct Options {
     ProtoWriter wire;                         // an Options; a field that is added again replaces the earlier one
     std::map<std::string, double> resources;  // with CPU and Memory
     int64_t concurrency = 1;
-    bool ordered = false, detached = false;
+    bool ordered = false, detached = false, upgrade = false;
     bool limited = false;  // in CPU or memory
 };
 

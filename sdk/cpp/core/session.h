@@ -127,7 +127,7 @@ struct Welcome {
     std::string tenant;   // to which the session is bound; empty: to none
     uint64_t inline_put_budget = 0, inline_put_max = 0, inline_result_max = 0, store_capacity = 0;
     bool checks_keys = false, tls = false, memory_only = false, limits = false, second_holders = false;
-    bool key_promises = false, repeats_writes = false, call_control = false;
+    bool key_promises = false, repeats_writes = false, call_control = false, upgrades = false;
 };
 
 class Session : public yr_session, public std::enable_shared_from_this<Session> {

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"yr/pkg/portable"
+	"yr/pkg/wire"
 	core "yr/pkg/yr"
 	"yr/sdk/go/datasystem"
 )
@@ -17,6 +18,14 @@ import (
 // ShutdownHook is an instance that is told when its worker stops. ctx ends with [InvokeOptions].Grace.
 type ShutdownHook interface {
 	OnShutdown(ctx context.Context)
+}
+
+// StateConverter is an instance that can read the saved state of an earlier build. ConvertState is called only if that
+// state does not fit the instance's type. decode reads it into a pointer to any other type, and fails if that cannot hold it.
+//
+// Before an upgrade, it is also called on a zero value, in a worker that then exits. So it should only set fields.
+type StateConverter interface {
+	ConvertState(decode func(earlier any) error) error
 }
 
 // binaryState is an instance that serializes itself.
@@ -42,8 +51,9 @@ func (w *worker) host(constructor *routine, object reflect.Value) (*hosted, erro
 	for method, bound := range object.Methods() {
 		h.methods[method.Name] = newRoutine(object.Type().Elem().String(), method.Name, bound)
 	}
+	h.methods[wire.SaveMethod] = newRoutine("", "save state", reflect.ValueOf(h.save))
 	if w.assignment.GetRestarts() > 0 {
-		if err := h.load(w.ctx); err != nil {
+		if err := w.c.loadState(w.ctx, h.id, object, false); err != nil {
 			return nil, core.Wrap("load the saved state", core.Deserialization, err)
 		}
 	}
@@ -61,7 +71,8 @@ func (h *hosted) method(name []byte) (*routine, error) {
 }
 
 // SaveState saves the instance whose method has got ctx, and returns when the state is on disk. When the instance is
-// restarted or moved, its constructor runs again, and then the state is loaded into the new value.
+// restarted or moved, its constructor runs again, and then the state is loaded into the new value. A field that
+// the state lacks, because an earlier build has saved it, keeps the constructor's value.
 //
 // The state consists of the fields, which must be exported or have the tag `yr:"-"`, and cannot include references.
 // If the type has MarshalBinary and UnmarshalBinary, those are used instead. Nothing may change the instance meanwhile.
@@ -88,19 +99,42 @@ func (h *hosted) save(ctx context.Context) (err error) {
 	return h.data.SaveState(ctx, h.id, state)
 }
 
-func (h *hosted) load(ctx context.Context) error {
-	state, err := h.data.LoadState(ctx, h.id)
+// loadState puts the saved state of an instance into an object. With isStrict, no edition lets it drop a field.
+func (c *Client) loadState(ctx context.Context, instance core.ID, object reflect.Value, isStrict bool) error {
+	state, err := c.data.LoadState(ctx, instance)
 	if errors.Is(err, datasystem.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if own, ok := h.object.Interface().(binaryState); ok {
+	if own, ok := object.Interface().(binaryState); ok {
 		return own.UnmarshalBinary(state)
 	}
-	portable.ClearFields(h.object.Elem())
-	return FromContext(ctx).reader.Serialized(state, h.object.Interface())
+	reader := c.reader
+	reader.ReplacesFields = true
+	converter, converts := object.Interface().(StateConverter)
+	if isStrict || converts {
+		reader.OnLoss = refuseLoss
+	}
+	constructed := reflect.New(object.Type().Elem()).Elem()
+	constructed.Set(object.Elem())
+	portable.ClearOmitted(object.Elem())
+	err = reader.Serialized(state, object.Interface())
+	if err == nil || !converts {
+		return err
+	}
+	object.Elem().Set(constructed)
+	return converter.ConvertState(func(earlier any) error { return reader.Serialized(state, earlier) })
+}
+
+// checkOthersState reads the state of the instance that is to get this build, without running the constructor.
+func (w *worker) checkOthersState(constructor *routine, instance string) error {
+	id, err := core.ParseID(instance)
+	if err != nil || constructor.result == nil || constructor.result.Kind() != reflect.Pointer {
+		return core.E(constructor.name, core.ParamInvalid, "it is no constructor of instance %s", instance)
+	}
+	return w.c.loadState(w.ctx, id, reflect.New(constructor.result.Elem()), true)
 }
 
 // shutDown saves an instance that moves to another node, and runs its hook.

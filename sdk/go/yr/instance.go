@@ -2,9 +2,12 @@ package yr
 
 import (
 	"context"
+	"log/slog"
 	"runtime"
+	"slices"
 	"time"
 
+	"yr/pkg/code"
 	"yr/pkg/retry"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/wire"
@@ -62,6 +65,7 @@ func (k *Class) Create(ctx context.Context, args ...any) (*Instance, error) {
 	if m.err != nil {
 		return nil, m.err
 	}
+	i.warnOfOtherBuild(k.options.Name)
 	return i, nil
 }
 
@@ -79,6 +83,9 @@ func (k *Class) begin(ctx context.Context, m *made, args []any) error {
 	}
 	if err != nil {
 		return err
+	}
+	if k.options.Upgrade && !k.c.session.Welcome().GetUpgrades() {
+		return core.E("options", core.VersionMismatch, "the node's version of yr cannot upgrade an instance; install a newer one")
 	}
 	p := packs.Get().(*pack)
 	defer p.free()
@@ -128,7 +135,10 @@ func (c *Client) InstanceOf(ctx context.Context, namespace, name string) (*Insta
 		}
 		id := found.GetInstanceId()
 		if found.GetFound() && len(id) == core.IDLen {
-			return c.bind(Language(found.GetLanguage()), what, core.ID(id)), nil
+			i := c.bind(Language(found.GetLanguage()), what, core.ID(id))
+			i.build = found.GetBuild()
+			i.warnOfOtherBuild(name)
+			return i, nil
 		}
 		if len(id) == 0 || core.InstanceState(found.GetState()).Ended() { //nolint:gosec // a small number
 			return nil, core.E(what, core.InstanceNotFound, "nobody has this name; `yr list instances` shows who is there")
@@ -161,6 +171,23 @@ func (c *Client) bind(language Language, name string, id core.ID) *Instance {
 func (i *Instance) ID() string { return i.id.String() }
 
 func (i *Instance) String() string { return i.name }
+
+// HasOtherBuild reports whether a detached Go instance ran another executable than this program's when it was found by
+// its name. It is false where that is not known, as in a worker. See [InvokeOptions].Upgrade.
+func (i *Instance) HasOtherBuild() bool {
+	own := slices.IndexFunc(i.c.code, func(part code.Part) bool { return part.Language == string(Go) })
+	return i.language == Go && own >= 0 && len(i.build) > 0 && !slices.Contains(i.build, i.c.code[own].URI)
+}
+
+// warnOfOtherBuild warns once for each instance.
+func (i *Instance) warnOfOtherBuild(name string) {
+	if !i.HasOtherBuild() {
+		return
+	}
+	if _, hasWarned := i.c.instances.otherBuilds.LoadOrStore(i.id, true); !hasWarned {
+		slog.Warn("yr: instance " + name + " runs another build than this program; to give it this one, create it with Upgrade")
+	}
+}
 
 // Done is closed when the instance has ended, and will not be made anew; or when the client is closed.
 func (i *Instance) Done() <-chan struct{} { return i.over }

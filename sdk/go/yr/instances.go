@@ -18,9 +18,10 @@ type made struct {
 
 	failsFast bool // Options.FailIfUnreachable
 
-	ready chan struct{} // closed when it runs, or never will; the next two do not change after that
+	ready chan struct{} // closed when it runs, or never will; the next three do not change after that
 	id    core.ID
 	err   error
+	build []string // the uploads of an instance that was found by its name
 
 	over chan struct{} // closed when it has ended; why does not change after that
 	why  error
@@ -35,6 +36,8 @@ type made struct {
 // instances are those that a client can call.
 type instances struct {
 	c *Client
+
+	otherBuilds sync.Map // the IDs of which it has warned
 
 	mu      sync.Mutex // taken last
 	known   map[core.ID][]*made
@@ -87,6 +90,11 @@ func (is *instances) event(_ wire.Header, body []byte) {
 	}
 	is.mu.Lock()
 	waiting := is.waiting[id]
+	if len(e.GetBuild()) > 0 {
+		for _, m := range waiting {
+			m.build = e.GetBuild()
+		}
+	}
 	delete(is.waiting, id)
 	if state != core.StateRunning && state != core.StateFailed && !state.Ended() {
 		if len(waiting) > 0 { // what becomes of that one becomes of this one

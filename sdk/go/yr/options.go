@@ -2,8 +2,10 @@ package yr
 
 import (
 	"encoding/json"
+	"maps"
 	"time"
 
+	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
 )
@@ -47,6 +49,7 @@ type InvokeOptions struct {
 	Name              string        // by which other programs find it
 	Namespace         string        // of the name; empty: that of the client
 	GetIfExists       bool          // with Name: the one that there is, if there is one
+	Upgrade           bool          // with Name, Detached and RecoverRetryTimes: the one that there is gets this build, and keeps its state
 	Detached          bool          // it outlives this client
 	RecoverRetryTimes int           // how often it is made anew when its process died
 	Unordered         bool          // calls of one client need not run in the order in which they were made
@@ -108,6 +111,10 @@ func (o *InvokeOptions) Message() (*wirepb.Options, error) {
 	}
 	if o.GetIfExists && o.Name == "" {
 		return nil, invalid("GetIfExists needs a Name")
+	}
+	if o.Upgrade {
+		w.CustomExtensions = map[string]string{wire.UpgradeExtension: "true"}
+		maps.Copy(w.CustomExtensions, o.CustomExtensions)
 	}
 	if o.Async && o.Concurrency == 0 {
 		w.Concurrency = mostConcurrency

@@ -118,6 +118,11 @@ func (t *task) call() (result any, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if t.isConstructor() {
+		if other := t.w.assignment.GetOptions().GetCustomExtensions()[wire.CheckStateExtension]; other != "" {
+			return nil, t.w.checkOthersState(r, other)
+		}
+	}
 	arguments, err := t.arguments(r)
 	if err != nil {
 		return nil, err

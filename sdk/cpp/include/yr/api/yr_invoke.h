@@ -6,6 +6,7 @@
 
 #include "yr/api/function_manager.h"
 #include "yr/api/macro.h"
+#include "yr/api/state_members.h"
 
 /// Registers functions, factories and members: YR_INVOKE(Solve, Counter::Create, &Counter::Add). Other languages call
 /// each by this text, so it must be unique among the libraries of a worker.
@@ -18,7 +19,14 @@
 #define YR_SHUTDOWN(...) YR_REGISTER(RegisterShutdownFunctions, #__VA_ARGS__, __VA_ARGS__)
 
 /// In the public part of a class: the members that are sent when it is a value, and saved when it is an instance.
+/// Another build reads saved members by name. For each one that is gone or has another type, it calls the class's
+/// public `bool YrConvert(const std::string &member, const msgpack::object &value)`, and refuses the state unless that
+/// is true.
+#ifdef MSGPACK_USE_DEFINE_MAP
 #define YR_STATE(...) MSGPACK_DEFINE(__VA_ARGS__)
+#else
+#define YR_STATE(...) YR_STATE_ARRAY(__VA_ARGS__)
+#endif
 
 #define YR_REGISTER(function, ...)                                                   \
     static const volatile int COMBINE_WRAPPER(yrRegistered, __COUNTER__) YR_UNUSED = \

@@ -26,7 +26,7 @@ WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"
     17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 21: ("edition", "s"),
     22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 25: ("repeats_writes", "b"),
     26: ("inherited", HELLO), 120: ("limits", "b"), 121: ("knows_images", "b"), 155: ("second_holders", "b"),
-    160: ("extended_calls", "b"), 170: ("call_control", "b"), 190: ("counts_handles", "b")}
+    160: ("extended_calls", "b"), 170: ("call_control", "b"), 180: ("upgrades", "b"), 190: ("counts_handles", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}
 AFFINITY: dict[int, Any] = {1: ("kind", "u"), 2: ("type", "u"), 3: ("scope", "u"), 4: ("tests", [LABEL_TEST])}
 PORT: dict[int, Any] = {1: ("number", "u"), 2: ("protocol", "s")}
@@ -65,13 +65,13 @@ BIND: dict[int, Any] = {1: ("number", "u"), 2: ("instance_id", "y"), 190: ("coun
     191: ("fail_if_unreachable", "b")}
 LOOKUP: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("tenant", "s")}
 FOUND: dict[int, Any] = {1: ("found", "b"), 2: ("instance_id", "y"), 3: ("descriptor", "y"), 4: ("language", "s"),
-    5: ("state", "u"), 6: ("ordered", "b"), 7: ("class", "s"), 190: ("handle_object", "y")}
+    5: ("state", "u"), 6: ("ordered", "b"), 7: ("class", "s"), 180: ("build", ["s"]), 190: ("handle_object", "y")}
 KILL: dict[int, Any] = {1: ("instance_id", "y"), 2: ("wait", "b"), 190: ("force", "b"), 191: ("restart", "b")}
 CANCEL: dict[int, Any] = {1: ("ids", ["y"]), 2: ("force", "b"), 3: ("recursive", "b"), 160: ("interrupt", "b"),
     170: ("raise", "b"), 171: ("job", "s")}
 INSTANCE_EVENT: dict[int, Any] = {1: ("instance_id", "y"), 2: ("state", "u"), 3: ("bound_to", "y"),
     4: ("status", STATUS), 5: ("error", "y"), 6: ("descriptor", "y"), 7: ("kept", "b"), 8: ("moved", "b"),
-    9: ("class", "s"), 150: ("cause", "s"), 190: ("handle_object", "y")}
+    9: ("class", "s"), 150: ("cause", "s"), 180: ("build", ["s"]), 190: ("handle_object", "y")}
 SHUTDOWN: dict[int, Any] = {1: ("grace_ms", "i"), 2: ("reason", "s"), 3: ("save", "b")}
 LEASE_REQUEST: dict[int, Any] = {1: ("size", "u"), 2: ("wish", "u"), 3: ("wait_ms", "u"), 4: ("waited_ms", "u"),
     5: ("for_result", "b")}

@@ -163,6 +163,12 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
     return read(type);
   }
 
+  /** Like {@link #readState}, but never converts the bean instead, whose fields have no names. */
+  public Object readStateByNames(Class<?> type) throws IOException {
+    skipValue();
+    return JavaFormReader.readStored((byte[]) convert(byte[].class), type);
+  }
+
   /**
    * Reads the next value.
    *
@@ -303,6 +309,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
   }
 
   private int lengthOfNext() throws IOException {
+    UnsafeAccess.configure();
     try (MessageUnpacker unpacker =
         MessagePack.newDefaultUnpacker(data, position, size - position)) {
       unpacker.skipValue();

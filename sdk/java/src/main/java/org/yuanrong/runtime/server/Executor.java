@@ -3,6 +3,7 @@ package org.yuanrong.runtime.server;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.Collections;
 import java.util.Iterator;
 import org.yuanrong.errorcode.ErrorCode;
@@ -17,6 +18,7 @@ import org.yuanrong.serialization.ProgramClasses;
 /** A thread that runs tasks. Each task gets a result or an error, or else the process ends. */
 final class Executor extends Thread {
   private static final int MAX_NAME = 4096;
+  private static final String SAVE_METHOD = "__yr_save__"; // the node calls it before an upgrade
   private static final ErrorCode USER_ERROR = ErrorCode.ERR_USER_FUNCTION_EXCEPTION;
 
   /** Released when the heap is full, so that the error can still be reported. */
@@ -77,7 +79,7 @@ final class Executor extends Thread {
       name.limit(tasks.read(task, name.array(), arguments));
       callerIsJava = arguments.isFromJava();
       if (constructs()) {
-        if (!worker.instance.restore()) {
+        if (!worker.instance.checksOthersState() && !worker.instance.restore()) {
           worker.instance.begin(runRoutine(task));
         }
         return null;
@@ -91,7 +93,17 @@ final class Executor extends Thread {
 
   private Object runRoutine(long task)
       throws ReflectiveOperationException, IOException, YRException {
-    Routine routine = worker.routine(name);
+    Routine routine;
+    try {
+      routine = worker.routine(name);
+    } catch (NoSuchMethodException e) {
+      if (!new String(name.array(), 1, name.limit() - 1, StandardCharsets.UTF_8)
+          .equals(SAVE_METHOD)) {
+        throw e;
+      }
+      worker.instance.save();
+      return null;
+    }
     callerIsJava |= routine.hasDescriptor;
     return routine.run(task, arguments);
   }

@@ -79,6 +79,34 @@ public final class Instance {
     return saved != null;
   }
 
+  /**
+   * Reads the state of the instance that is to get this build. Returns false if the worker was not
+   * started for that.
+   */
+  boolean checksOthersState() throws YRException, ClassNotFoundException {
+    String other = session.info("extension.yr_check_state");
+    if (other.isEmpty()) {
+      return false;
+    }
+    try (Decoder state = Decoder.open(Object.class, false)) {
+      tasks.loadState(other, state, TIMEOUT_MS);
+      if (state.elements() <= 3) {
+        throw new IOException(
+            "yr 0.4 has saved it without classes; have the instance restart first");
+      }
+      state.read(boolean.class);
+      state.readStateByNames(classOf(state));
+      return true;
+    } catch (IOException e) {
+      throw Errors.of(ErrorCode.ERR_DESERIALIZATION_FAILED, e.getMessage());
+    }
+  }
+
+  /** Saves the state, as the node asks before an upgrade. */
+  void save() throws YRException {
+    save(TIMEOUT_MS);
+  }
+
   /** Stores the newly constructed object. */
   void begin(Object made) throws YRException {
     set(Objects.requireNonNull(made, "the factory of the instance returned null"));
@@ -140,9 +168,7 @@ public final class Instance {
         return null;
       }
       initial = (Boolean) state.read(boolean.class);
-      String name = (String) state.read(String.class);
-      Class<?> type =
-          loader.require(name.split(" ", 2)[0]); // a remark for older workers may follow
+      Class<?> type = classOf(state);
       return elements > 3 ? state.readState(type, initial) : state.read(type);
     } catch (YRException e) {
       throw Errors.in("Failed to load state", e);
@@ -163,6 +189,11 @@ public final class Instance {
               + cause.getMessage()
               + "; the class needs a constructor without arguments, and a field for each getter");
     }
+  }
+
+  private Class<?> classOf(Decoder state) throws IOException, ClassNotFoundException {
+    String name = (String) state.read(String.class);
+    return loader.require(name.split(" ", 2)[0]); // a remark for older workers may follow
   }
 
   private void hook(String name, Object... arguments) throws YRException {
