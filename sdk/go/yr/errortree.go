@@ -102,7 +102,7 @@ func errorFields(v reflect.Value) map[string]reflect.Value {
 }
 
 func unwrapAll(err error) []error {
-	if several, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // as in package errors
+	if several, ok := err.(interface{ Unwrap() []error }); ok {
 		return several.Unwrap()
 	}
 	return []error{errors.Unwrap(err)}
@@ -145,7 +145,7 @@ func (n *errorNode) rebuildValue() error {
 	}
 	reader := portable.Reader{OnLoss: refuseLoss}
 	if reader.Serialized(n.Value, portablePointer(value)) != nil {
-		return nil
+		return nil //nolint:nilerr // a stand-in takes its place
 	}
 	for name, field := range errorFields(value.Elem()) {
 		if inner := n.Fields[name].rebuild(); inner != nil {

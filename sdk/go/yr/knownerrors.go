@@ -140,7 +140,7 @@ func errorTypeName(t reflect.Type) string {
 
 // namesOf returns the registered variables for which errors.Is stops at this error.
 func namesOf(err error) (names []string) {
-	matcher, _ := err.(interface{ Is(error) bool })      //nolint:errorlint // as in package errors
+	matcher, _ := err.(interface{ Is(error) bool })
 	if _, isException := err.(*Exception); isException { //nolint:errorlint // it would compare texts
 		matcher = nil
 	}
