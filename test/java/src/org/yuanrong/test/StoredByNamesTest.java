@@ -5,6 +5,8 @@ import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.util.Base64;
 import org.junit.Test;
 import org.yuanrong.jni.Local;
@@ -32,7 +34,10 @@ public class StoredByNamesTest {
 
   private static Object read(String state, Class<?> type) throws Exception {
     try (Decoder decoder = Decoder.open(Object.class, false)) {
-      Local.read(Base64.getDecoder().decode(state), decoder);
+      byte[] body = Base64.getDecoder().decode(state);
+      ByteBuffer value = ByteBuffer.allocate(16 + body.length).order(ByteOrder.LITTLE_ENDIAN);
+      value.putLong(1).putLong(body.length).put(body); // the head of a serialized MessagePack
+      Local.read(value.array(), decoder);
       decoder.elements();
       decoder.read(boolean.class);
       decoder.read(String.class);
