@@ -52,6 +52,8 @@ const (
 	TenantDisk              Rule = "tenant-disk"
 	JavaLockReuse           Rule = "java-lock-reuse"
 	GoFields                Rule = "go-fields"
+	GoValues                Rule = "go-values"
+	GoDurations             Rule = "go-durations"
 	ChildTenant             Rule = "child-tenant"
 	ActorThreads            Rule = "actor-threads"
 	ThreadCircles           Rule = "thread-circles"
@@ -259,6 +261,16 @@ var table = []Change{
 		Rule: GoFields, Scope: Program, Since: "0.6", Option: "a field, a pointer or a map",
 		Old: "Go drops a field that its struct lacks, and reads `None` as a zero value",
 		New: "Go refuses a value that its type cannot hold",
+	},
+	{
+		Rule: GoValues, Scope: Program, Since: "0.6", Option: "`yr.RegisterType`",
+		Old: "from Go to Go, a nil slice or map arrives empty, a time in UTC, and a value in an `any` as plain data",
+		New: "from Go to Go, a value arrives equal",
+	},
+	{
+		Rule: GoDurations, Scope: Program, Since: "0.6", Option: "an `int64`, a pointer",
+		Old: "for tasks and actors, a `time.Duration` is a number of nanoseconds, 2.0 is an `int`, and a nil slice or map is `None`",
+		New: "a `time.Duration` is a `timedelta`, 2.0 a `float`, and a nil slice or map is empty",
 	},
 	{
 		Rule: ChildTenant, Scope: Program, Since: "0.6", Option: "`tenant_id`",

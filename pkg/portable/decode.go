@@ -16,11 +16,11 @@ import (
 //
 // hot: once per result.
 func Decode(b []byte, into any, refer func(yr.ID) any) error {
-	return Reader{Refer: refer}.decode(b, into)
+	return Reader{Refer: refer}.decode(b, nil, into)
 }
 
-func (r Reader) decode(b []byte, into any) error {
-	d := decoder{Reader: r, b: b}
+func (r Reader) decode(b, notes []byte, into any) error {
+	d := r.decoder(b, notes)
 	var err error
 	switch p := into.(type) {
 	case *any:
@@ -40,8 +40,11 @@ func (r Reader) decode(b []byte, into any) error {
 
 type decoder struct {
 	Reader
+	noteReader
 	b     []byte
 	field *field // the innermost one that is being read
+
+	ignoresText bool // the next value is a structure, so its type's UnmarshalText is not used
 }
 
 // kind says what a value is; its parts, or bytes, follow.
@@ -88,6 +91,11 @@ var errShort = unreadable("a value is cut short")
 func (d *decoder) next() (t token, err error) {
 	if len(d.b) == 0 {
 		return t, errShort
+	}
+	if d.here = nil; len(d.ahead) > 0 {
+		if err := d.findNotes(len(d.b)); err != nil {
+			return t, err
+		}
 	}
 	c := d.b[0]
 	d.b = d.b[1:]
@@ -199,6 +207,11 @@ func (d *decoder) any(depth int) (any, error) {
 	t, err := d.next()
 	if err != nil {
 		return nil, err
+	}
+	if d.here != nil {
+		restored := new(any)
+		err := d.restore(reflect.ValueOf(restored).Elem(), t, depth)
+		return *restored, err
 	}
 	return d.anyOf(t, depth)
 }
@@ -332,11 +345,29 @@ func (d *decoder) into(v reflect.Value, depth int) error {
 var unmarshalerType = reflect.TypeFor[encoding.TextUnmarshaler]()
 
 func (d *decoder) set(v reflect.Value, t token, depth int) error {
+	if d.here != nil {
+		return d.restore(v, t, depth)
+	}
+	return d.setPlain(v, t, depth)
+}
+
+// setPlain does not apply the notes of t itself.
+func (d *decoder) setPlain(v reflect.Value, t token, depth int) error {
+	readsText := !d.ignoresText && v.Type() != predeclared[reflect.String]
+	d.ignoresText = false
+	if d.hasCodec(v.Type()) {
+		return d.setCoded(v, t, depth)
+	}
 	if t.kind == isNil {
 		return d.setNone(v)
 	}
 	if v.Kind() == reflect.Struct && fieldsOf(v.Type()).isScanner {
 		return d.scan(v, t, depth)
+	}
+	isReference := t.kind == isExtension && t.code == reference
+	if v.Kind() == reflect.Pointer && !isReference {
+		v.Set(reflect.New(v.Type().Elem()))
+		return d.set(v.Elem(), t, depth)
 	}
 	if t.kind == isExtension || v.Kind() == reflect.Interface {
 		found, err := d.anyOf(t, depth)
@@ -356,15 +387,11 @@ func (d *decoder) set(v reflect.Value, t token, depth int) error {
 		v.Set(reflect.ValueOf(found))
 		return nil
 	}
-	if t.kind == isText && v.CanAddr() && v.Addr().Type().Implements(unmarshalerType) {
+	if t.kind == isText && readsText && v.CanAddr() && v.Addr().Type().Implements(unmarshalerType) {
 		if err := v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText(t.data); err != nil {
 			return unreadable("%.40q is no %s: %v", t.data, v.Type(), err)
 		}
 		return nil
-	}
-	if v.Kind() == reflect.Pointer {
-		v.Set(reflect.New(v.Type().Elem()))
-		return d.set(v.Elem(), t, depth)
 	}
 	switch t.kind {
 	case isArray, isMap:
@@ -415,7 +442,7 @@ func setScalar(v reflect.Value, t token) error {
 			v.SetInt(n)
 			return nil
 		}
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64, reflect.Uintptr:
 		if t.kind == isUint {
 			if v.OverflowUint(t.number) {
 				return unreadable("%d does not fit into a Go %s", t.number, v.Type())
@@ -498,6 +525,11 @@ func (d *decoder) setMap(v reflect.Value, t token, depth int) error {
 
 // setStruct leaves fields alone of which nothing was said. A key without a field of its own is a Loss.
 func (d *decoder) setStruct(v reflect.Value, t token, depth int) error {
+	if hidden, found := d.take(noteHidden); found {
+		if err := d.setHidden(v, hidden, depth); err != nil {
+			return err
+		}
+	}
 	fs := fieldsOf(v.Type())
 	isSet := make([]bool, 128) // on the stack
 	if len(fs.list) > len(isSet) {
@@ -516,7 +548,7 @@ func (d *decoder) setStruct(v reflect.Value, t token, depth int) error {
 			if err := d.lose(Loss{Struct: v.Type(), Field: string(key.data)}); err != nil {
 				return err
 			}
-			if _, err := d.any(depth); err != nil {
+			if err := d.skip(depth); err != nil {
 				return err
 			}
 			continue

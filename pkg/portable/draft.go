@@ -17,6 +17,7 @@ const largeSlice = 64 << 10
 type Draft struct {
 	Bytes []byte // the whole value, if its Size is at most 64 KiB
 	gaps  []gap
+	notes []byte // memory for the next encoder
 }
 
 // gap stands for the elements of a slice.
@@ -27,22 +28,42 @@ type gap struct {
 	numbers reflect.Value // instead of raw
 }
 
-// Set is like AppendSerialized. It reuses the memory of Bytes.
+// Set writes a result or an object. It reuses the memory of Bytes.
 //
 // hot: once per call.
-func (d *Draft) Set(v any, note func(Reference)) error {
-	e := encoder{note: note, leavesGaps: true}
+func (d *Draft) Set(mode Mode, v any, note func(Reference)) (err error) {
+	e := d.encoder(mode, note)
 	if raw, ok := v.([]byte); ok {
 		e.dst = AppendBytesHead(d.Bytes[:0], len(raw))
+		e.start = len(e.dst)
+		e.markNil(raw == nil)
 		e.raw(raw)
-		d.Bytes, d.gaps = e.dst, e.gaps
-		return nil
+		e.appendNotes()
+	} else {
+		e.begin(d.Bytes[:0])
+		err = e.valueWith(noteOuterType, v, 0)
+		e.end()
 	}
-	e.dst = le.AppendUint64(le.AppendUint64(d.Bytes[:0], kindPortable), 0)
-	err := e.value(v, 0)
-	d.Bytes, d.gaps = e.dst, e.gaps
-	le.PutUint64(d.Bytes[8:], d.Size()-headLen)
+	d.Bytes, d.gaps, d.notes = e.dst, e.gaps, e.notes
 	return err
+}
+
+// SetArguments is Set for the arguments of a call. They have notes only for a callee in Go, because Python's workers
+// accept nothing after the body of arguments.
+//
+// hot: once per call.
+func (d *Draft) SetArguments(mode Mode, isForGo bool, arguments []any, note func(Reference)) error {
+	e := d.encoder(mode, note)
+	e.quiet = !isForGo
+	e.begin(d.Bytes[:0])
+	err := e.list(noteOuterType, arguments, 0)
+	e.end()
+	d.Bytes, d.gaps, d.notes = e.dst, e.gaps, e.notes
+	return err
+}
+
+func (d *Draft) encoder(mode Mode, note func(Reference)) encoder {
+	return encoder{Writer: Writer{Mode: mode}, note: note, leavesGaps: true, notes: d.notes[:0]}
 }
 
 // Size returns the length of the serialized value.
@@ -56,11 +77,12 @@ func (d *Draft) Size() uint64 {
 
 // Named is the function Named for a draft.
 func (d *Draft) Named(id yr.ID) *Draft {
-	named := &Draft{slices.Concat(Named(d.Bytes, id)...), slices.Clone(d.gaps)}
-	for i := range named.gaps {
-		named.gaps[i].at += bufferEntry
+	gapBytes := int(d.Size()) - len(d.Bytes) //nolint:gosec // a length
+	result := &Draft{Bytes: slices.Concat(named(d.Bytes, gapBytes, id)...), gaps: slices.Clone(d.gaps)}
+	for i := range result.gaps {
+		result.gaps[i].at += bufferEntry
 	}
-	return named
+	return result
 }
 
 // Flatten copies the whole value into Bytes.
@@ -100,6 +122,7 @@ func (d *Draft) Write(bufferSize int, write func(part []byte) error) error {
 func (e *encoder) raw(v []byte) {
 	if e.leavesGaps && len(v) > largeSlice {
 		e.gaps = append(e.gaps, gap{at: len(e.dst), size: len(v), raw: v})
+		e.gapBytes += len(v)
 	} else {
 		e.dst = append(e.dst, v...)
 	}
@@ -108,6 +131,7 @@ func (e *encoder) raw(v []byte) {
 func (e *encoder) numbers(codec numberCodec, v reflect.Value) {
 	if e.leavesGaps && v.Len() > largeSlice {
 		e.gaps = append(e.gaps, gap{at: len(e.dst), size: v.Len() * codec.width, numbers: v})
+		e.gapBytes += v.Len() * codec.width
 	} else {
 		e.dst = codec.write(e.dst, v)
 	}

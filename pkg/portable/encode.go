@@ -1,11 +1,13 @@
 package portable
 
 import (
-	"encoding"
+	"errors"
 	"math"
 	"reflect"
 	"time"
 	"unicode/utf8"
+
+	"yr/pkg/yr"
 )
 
 // Append appends a value. note is told of every reference inside; nil: there may be none.
@@ -19,21 +21,32 @@ func Append(dst []byte, v any, note func(Reference)) ([]byte, error) {
 }
 
 type encoder struct {
-	dst  []byte
-	note func(Reference)
+	Writer
+	dst   []byte
+	start int // of the body in dst
+	note  func(Reference)
 
 	leavesGaps bool // it writes a Draft
 	gaps       []gap
+	gapBytes   int
+
+	notes  []byte   // their entries
+	quiet  bool     // see writesNotes
+	failed []*field // hidden fields that could not be written
 }
 
-// value is for what is known by its type alone; reflection does the rest.
-func (e *encoder) value(v any, depth int) error {
+func (e *encoder) value(v any, depth int) error { return e.valueWith(noteType, v, depth) }
+
+// valueWith is for what is known by its type alone; reflection does the rest. A type that an any gets from plain data
+// needs no note.
+func (e *encoder) valueWith(note noteKind, v any, depth int) error {
 	switch v := v.(type) {
 	case nil:
 		e.dst = append(e.dst, nothing)
 	case bool:
 		e.boolean(v)
 	case int:
+		e.mark(note, "int")
 		e.int(int64(v))
 	case int64:
 		e.int(v)
@@ -42,21 +55,16 @@ func (e *encoder) value(v any, depth int) error {
 	case string:
 		return e.text(v)
 	case []byte:
+		e.markNil(v == nil)
 		e.bytes(v)
 	case []any:
-		if depth >= MaxDepth {
-			return tooDeep()
-		}
-		e.head(len(v), fixArray, 15, 0, array16, array32)
-		for _, item := range v {
-			if err := e.value(item, depth+1); err != nil {
-				return err
-			}
-		}
+		e.markNil(v == nil)
+		return e.list(noteType, v, depth)
 	case map[string]any:
 		if depth >= MaxDepth {
-			return tooDeep()
+			return errTooDeep
 		}
+		e.markNil(v == nil)
 		e.head(len(v), fixMap, 15, 0, map16, map32)
 		for key, item := range v {
 			if err := e.text(key); err != nil {
@@ -67,40 +75,66 @@ func (e *encoder) value(v any, depth int) error {
 			}
 		}
 	default:
-		return e.reflected(reflect.ValueOf(v), depth)
+		return e.dynamic(reflect.ValueOf(v), note, false, depth)
 	}
 	return nil
 }
 
-func tooDeep() error { return refused("a value is nested more than %d deep", MaxDepth) }
+func (e *encoder) list(note noteKind, items []any, depth int) error {
+	if depth >= MaxDepth {
+		return errTooDeep
+	}
+	e.head(len(items), fixArray, 15, 0, array16, array32)
+	for _, item := range items {
+		if err := e.valueWith(note, item, depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
-var (
-	timeType      = reflect.TypeFor[time.Time]()
-	referenceType = reflect.TypeFor[Reference]()
-	valuerType    = reflect.TypeFor[Valuer]()
-	textType      = reflect.TypeFor[encoding.TextMarshaler]()
-)
+func (e *encoder) markNil(isNil bool) {
+	if isNil {
+		e.mark(noteNil, "")
+	}
+}
 
+// maxPath is the depth up to which errTooDeep names the fields on its way.
+const maxPath = 8
+
+var errTooDeep = refused("a value is nested more than %d deep", MaxDepth)
+
+var timeType = reflect.TypeFor[time.Time]()
+
+// reflected writes a value in the form that its type has.
 func (e *encoder) reflected(v reflect.Value, depth int) error {
 	t := v.Type()
-	switch {
-	case t == timeType:
-		e.time(v.Interface().(time.Time))
-		return nil
-	case t.Implements(referenceType):
-		return e.reference(v)
-	case t.Implements(valuerType) && (t.Kind() != reflect.Pointer || !v.IsNil()):
-		if depth >= MaxDepth {
-			return tooDeep()
-		}
-		return e.value(v.Interface().(Valuer).PortableValue(), depth+1)
-	case t.Implements(textType) && (t.Kind() != reflect.Pointer || !v.IsNil()):
-		text, err := v.Interface().(encoding.TextMarshaler).MarshalText()
-		if err != nil {
-			return refused("a %s has no text: %v", t, err)
-		}
-		return e.text(string(text))
+	if t == predeclared[t.Kind()] || t == timeType {
+		return e.structure(v, depth)
 	}
+	if depth > MaxDepth {
+		return errTooDeep
+	}
+	switch f := formOf(t); {
+	case f.codec != nil && e.Mode != Plain:
+		return e.coded(f.codec, v, depth)
+	case f.isReference:
+		return e.reference(v)
+	case isNilReference(v):
+	case f.isValuer:
+		return e.quietly(func() error { return e.value(v.Interface().(Valuer).PortableValue(), depth+1) })
+	case f.isText && t.Kind() == reflect.Pointer:
+		return e.asText(v, depth)
+	case f.isText:
+		return e.asText(addressOf(v), depth)
+	case f.isOpaque && e.Mode != Plain:
+		return e.opaque(v, depth)
+	}
+	return e.structure(v, depth)
+}
+
+// structure writes a value as if its type had no methods.
+func (e *encoder) structure(v reflect.Value, depth int) error {
 	switch v.Kind() {
 	case reflect.Bool:
 		e.boolean(v.Bool())
@@ -118,18 +152,37 @@ func (e *encoder) reflected(v reflect.Value, depth int) error {
 			return nil
 		}
 		if depth >= MaxDepth { // a pointer may lead back to where it lies
-			return tooDeep()
+			return errTooDeep
 		}
-		return e.reflected(v.Elem(), depth+1)
+		if v.Kind() == reflect.Interface {
+			return e.dynamic(v.Elem(), noteType, v.NumMethod() > 0, depth+1)
+		}
+		return e.pointee(v.Elem(), depth+1)
 	case reflect.Slice, reflect.Array, reflect.Map, reflect.Struct:
-		if depth >= MaxDepth {
-			return tooDeep()
+		if v.Type() == timeType {
+			moment, _ := reflect.TypeAssert[time.Time](v)
+			e.markZone(moment)
+			e.time(moment)
+			return nil
 		}
+		if depth >= MaxDepth {
+			return errTooDeep
+		}
+		e.markNil((v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.IsNil())
 		return e.container(v, depth+1)
 	default:
-		return refused("a %s cannot be passed to another language; pass nil, bool, numbers, string, []byte, time.Time, slices, maps, structs or references", t)
+		return refused("a %s cannot be passed to another language; pass nil, bool, numbers, string, []byte, time.Time, slices, maps, structs or references", v.Type())
 	}
 	return nil
+}
+
+func (e *encoder) pointee(v reflect.Value, depth int) error {
+	at := e.offset()
+	err := e.reflected(v, depth)
+	if e.offset() == at+1 && e.dst[len(e.dst)-1] == nothing {
+		e.markAt(at, notePointer, "")
+	}
+	return err
 }
 
 func (e *encoder) container(v reflect.Value, depth int) error {
@@ -149,10 +202,8 @@ func (e *encoder) container(v reflect.Value, depth int) error {
 		return nil
 	}
 	if v.Type().Elem().Kind() == reflect.Uint8 {
-		if v.Kind() == reflect.Array && !v.CanAddr() {
-			copied := reflect.New(v.Type()).Elem()
-			copied.Set(v)
-			v = copied
+		if v.Kind() == reflect.Array {
+			v = addressOf(v).Elem()
 		}
 		e.bytes(v.Bytes())
 		return nil
@@ -178,23 +229,34 @@ func (e *encoder) fields(v reflect.Value, depth int) error {
 			n++
 		}
 	}
-	if len(all.list) == 0 && v.NumField() > 0 {
+	if len(all.list) == 0 && v.NumField() > 0 && (len(all.hidden) == 0 || !e.writesNotes()) {
 		return refused("a %s has no exported fields, so nothing of it would arrive", v.Type())
+	}
+	if len(all.lost)+len(all.hidden) > 0 && e.writesNotes() {
+		if err := e.markOthers(v, all, depth); err != nil {
+			return err
+		}
 	}
 	e.head(n, fixMap, 15, 0, map16, map32)
 	for i := range all.list {
-		f, ok := all.list[i].in(v)
-		if !ok {
-			continue
-		}
-		if err := e.text(all.list[i].name); err != nil {
-			return err
-		}
-		if err := e.reflected(f, depth); err != nil {
-			return err
+		if value, ok := all.list[i].in(v); ok {
+			if err := e.field(&all.list[i], value, depth); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+func (e *encoder) field(f *field, value reflect.Value, depth int) error {
+	if err := e.text(f.name); err != nil {
+		return err
+	}
+	err := e.reflected(value, depth)
+	if err == nil || errors.Is(err, errTooDeep) && depth > maxPath {
+		return err
+	}
+	return yr.Wrap(f.name, yr.ParamInvalid, err)
 }
 
 func (e *encoder) reference(v reflect.Value) error {

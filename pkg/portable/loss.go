@@ -14,11 +14,15 @@ type Loss struct {
 
 	Repeated bool         // two keys belong to Field
 	NoneIn   reflect.Type // if set, a None has arrived for this type, which has no nil
+
+	Reason string // instead of the above: why the sender could not write a part
 }
 
 // String says what does not fit, and what to do.
 func (l Loss) String() string {
 	switch {
+	case l.Reason != "":
+		return l.Reason
 	case l.Repeated:
 		return fmt.Sprintf("two keys belong to the field %s of the Go type %s; send only one", l.Field, l.Struct)
 	case l.NoneIn == nil:

@@ -10,6 +10,8 @@
 //
 // A field of a struct has the name that its tag yr says, else json, else its own; "-"
 // leaves it out, "omitempty" does if it is zero. A type that has a text form (encoding.TextMarshaler) is text.
+//
+// A program's values also have notes, from which a Go reader restores what this form loses. See [Mode] and notes.go.
 package portable
 
 import (

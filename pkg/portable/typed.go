@@ -4,6 +4,7 @@ package portable
 
 import (
 	"reflect"
+	"strings"
 
 	"yr/pkg/yr"
 )
@@ -20,6 +21,10 @@ type Reader struct {
 	Refer func(yr.ID) any // as for Decode
 	Owner any             // is passed to every Scanner
 
+	Mode Mode
+	// OnConversion, if set, is told when the mode Compatible gives another value than Exact would.
+	OnConversion func()
+
 	ReadsPickles bool // of plain data; a daemon does not, because a small pickle can take much memory
 
 	// OnLoss returns the error of a Loss, or nil to go on without that part. A daemon has none, so that it can read what
@@ -31,12 +36,14 @@ type Reader struct {
 // serialized value in values, in order. Only a parameter that is a Reference gets the reference itself.
 //
 // hot: once per call.
-func (r Reader) Arguments(serialized []byte, values [][]byte, into []reflect.Value) (err error) {
+func (r Reader) Arguments(serialized []byte, values [][]byte, into []reflect.Value) error {
 	d, list := decoder{Reader: r}, token{kind: isArray}
 	if len(serialized) > 0 {
-		if _, d.b, err = split(serialized); err != nil {
+		_, body, notes, err := split(serialized)
+		if err != nil {
 			return err
 		}
+		d = r.decoder(body, notes)
 		if list, err = d.next(); err != nil {
 			return err
 		}
@@ -45,6 +52,7 @@ func (r Reader) Arguments(serialized []byte, values [][]byte, into []reflect.Val
 		return yr.E("arguments", yr.Deserialization, "expected %d, got %d", len(into), list.n)
 	}
 	for i, parameter := range into {
+		var err error
 		if values, err = d.argument(parameter, values); err != nil {
 			return yr.E("arguments", yr.Deserialization, "argument %d: %v", i+1, err)
 		}
@@ -82,7 +90,12 @@ func (d *decoder) scan(v reflect.Value, t token, depth int) error {
 func (d *decoder) setByPosition(v reflect.Value, t token, depth int) error {
 	fields := fieldsOf(v.Type()).list
 	if len(fields) != t.n {
-		return unreadable("a list of %d does not fit into a Go %s, which has %d fields", t.n, v.Type(), len(fields))
+		names := make([]string, len(fields))
+		for i := range fields {
+			names[i] = fields[i].name
+		}
+		return unreadable("a list of %d does not fit into a Go %s, which has %d fields: %s",
+			t.n, v.Type(), len(fields), strings.Join(names, ", "))
 	}
 	for i := range fields {
 		if err := d.setField(v, &fields[i], depth); err != nil {
@@ -108,7 +121,8 @@ func ClearFields(v reflect.Value) {
 func CheckType(t reflect.Type) error { return checkType(t, map[reflect.Type]bool{}) }
 
 func hasOwnForm(t reflect.Type) bool {
-	return t.Implements(referenceType) || t.Implements(valuerType) || t.Implements(textType)
+	f := formOf(t)
+	return f.isReference || f.isValuer || f.isText || f.isOpaque
 }
 
 func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
@@ -116,6 +130,9 @@ func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
 		return nil
 	}
 	seen[t] = true
+	if c := formOf(t).codec; c != nil {
+		return checkType(c.as, seen)
+	}
 	if hasOwnForm(t) {
 		return checkEmbeddedForm(t)
 	}
@@ -130,8 +147,8 @@ func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		return checkType(t.Elem(), seen)
 	case reflect.Interface:
-		if t.NumMethod() > 0 {
-			return refused("a %s would arrive without its methods; use a concrete type", t)
+		if t.NumMethod() > 0 && !hasRegisteredType(t) {
+			return refused("a %s would arrive without its methods; use a concrete type, or call yr.RegisterType first", t)
 		}
 	case reflect.Chan, reflect.Func, reflect.UnsafePointer, reflect.Complex64, reflect.Complex128:
 		return refused("a %s cannot be passed to another process; pass plain data", t)
@@ -141,10 +158,7 @@ func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
 
 // checkEmbeddedForm refuses a struct that would be written as one of its fields, such as an embedded time.Time.
 func checkEmbeddedForm(t reflect.Type) error {
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	if t.Kind() != reflect.Struct || t.NumField() == 1 {
+	if t = pointedTo(t); t.Kind() != reflect.Struct || t.NumField() == 1 {
 		return nil
 	}
 	for f := range t.Fields() {
@@ -158,13 +172,15 @@ func checkEmbeddedForm(t reflect.Type) error {
 func checkFields(t reflect.Type, seen map[reflect.Type]bool) error {
 	travel, leaves := fieldsOf(t), 0
 	for f := range t.Fields() {
-		name, _, tagged := tagOf(f)
-		isFlattened := f.Anonymous && !tagged && isStruct(f.Type)
+		name, _, _ := tagOf(f)
+		isFlattened := isFlattened(f)
 		switch {
 		case name == "-" || f.Name == "_":
 			continue
 		case !f.IsExported() && !(isFlattened && f.Type.Kind() == reflect.Struct):
-			return refused("the field %s of %s would be lost; export it, or leave it out with the tag `yr:\"-\"`", f.Name, t)
+			return refused("the field %s of %s would be lost; export it, leave it out with the tag `yr:\"-\"`, or register a codec", f.Name, t)
+		case isFlattened && (formOf(pointedTo(f.Type)).isOpaque || formOf(pointedTo(f.Type)).codec != nil):
+			return refused("a part of the embedded %s of a %s would be lost; give that field a name", f.Type, t)
 		case !isFlattened:
 			leaves++
 		case f.Type.Kind() == reflect.Pointer:

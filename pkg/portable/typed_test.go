@@ -98,7 +98,7 @@ func TestADraftWritesItsLargeSlicesInParts(t *testing.T) {
 		slices.Repeat([]uint32{0, 1, math.MaxUint32}, n),
 	}
 	var draft portable.Draft
-	require.NoError(t, draft.Set(value, nil))
+	require.NoError(t, draft.Set(portable.Exact, value, nil))
 	require.Less(t, len(draft.Bytes), 200)
 	for _, d := range []*portable.Draft{&draft, draft.Named([20]byte{})} {
 		var whole []byte

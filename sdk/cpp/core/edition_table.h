@@ -100,6 +100,12 @@ constexpr Rule kJavaLockReuse{"java-lock-reuse", "0.6",
 constexpr Rule kGoFields{"go-fields", "0.6",
     "Go drops a field that its struct lacks, and reads `None` as a zero value",
     "Go refuses a value that its type cannot hold"};
+constexpr Rule kGoValues{"go-values", "0.6",
+    "from Go to Go, a nil slice or map arrives empty, a time in UTC, and a value in an `any` as plain data",
+    "from Go to Go, a value arrives equal"};
+constexpr Rule kGoDurations{"go-durations", "0.6",
+    "for tasks and actors, a `time.Duration` is a number of nanoseconds, 2.0 is an `int`, and a nil slice or map is `None`",
+    "a `time.Duration` is a `timedelta`, 2.0 a `float`, and a nil slice or map is empty"};
 constexpr Rule kChildTenant{"child-tenant", "0.6",
     "a forked or spawned child of a Python program ignores the tenant in its parent's `Config`",
     "a child has the tenant that its parent has named"};
@@ -146,6 +152,8 @@ constexpr Rule kRules[] = {
     kGroupThreads,
     kJavaLockReuse,
     kGoFields,
+    kGoValues,
+    kGoDurations,
     kChildTenant,
     kActorThreads,
     kThreadCircles,

@@ -56,7 +56,7 @@ func Call[R any](ctx context.Context, a Actor, method string, args ...any) (R, e
 	if a.class == "" || a.name == "" || method == "" {
 		return zero, yr.E(op, yr.ParamInvalid, "the class, the name and the method must not be empty")
 	}
-	body, err := jsonapi.Encode(op, append([]any{}, args...))
+	body, err := jsonapi.Encode(a.client, op, append([]any{}, args...))
 	if err != nil {
 		return zero, err
 	}

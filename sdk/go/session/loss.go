@@ -19,13 +19,18 @@ func (s *Session) CheckLoss(loss portable.Loss) error {
 	if s.Edition().Has(rule) {
 		return yr.E("value", yr.Deserialization, "%s", loss)
 	}
+	s.WarnOnce(rule, "a part of a value was dropped: "+loss.String())
+	return nil
+}
+
+// WarnOnce logs what the old default of a rule has done to a value, unless the session has logged that before.
+func (s *Session) WarnOnce(rule edition.Rule, what string) {
 	if s.lossWarnings.Load() >= maxLossWarnings {
-		return nil
+		return
 	}
-	if _, warned := s.losses.LoadOrStore(loss, true); !warned {
+	if _, warned := s.losses.LoadOrStore(what, true); !warned {
 		s.lossWarnings.Add(1)
 		s.ReportOldRule(rule)
-		slog.Warn("yr: a part of a value was dropped: " + loss.String() + ". " + rule.Advice())
+		slog.Warn("yr: " + what + ". " + rule.Advice())
 	}
-	return nil
 }

@@ -74,7 +74,7 @@ type Session struct {
 
 	oldRules sync.Map // the edition.Rule values that were reported
 
-	losses       sync.Map     // the portable.Loss values that have had their warning
+	losses       sync.Map     // the texts that WarnOnce has logged
 	lossWarnings atomic.Int32 // their number
 
 	// Set before Open, called by the reader.

@@ -100,7 +100,7 @@ func (r Run[R]) Send(ctx context.Context, event string, value any) error {
 // SendOnce is like Send, but does nothing if an event with this name and key was sent before.
 func (r Run[R]) SendOnce(ctx context.Context, event, key string, value any) error {
 	op := "send to task " + r.ID
-	text, err := jsonapi.Encode(op, value)
+	text, err := jsonapi.Encode(r.client, op, value)
 	if err != nil {
 		return err
 	}

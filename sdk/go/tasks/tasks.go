@@ -63,7 +63,7 @@ func (t Task[R]) With(options Options) Task[R] {
 // Start returns when the task is stored. After an error the task may exist, so start it again only with a key.
 func (t Task[R]) Start(ctx context.Context, args ...any) (Run[R], error) {
 	op := "start task " + t.name
-	input, err := jsonapi.Encode(op, []any{append([]any{}, args...), struct{}{}})
+	input, err := jsonapi.Encode(t.client, op, []any{append([]any{}, args...), struct{}{}})
 	if err != nil {
 		return Run[R]{}, err
 	}
@@ -106,8 +106,8 @@ func requestOnce(ctx context.Context, c Client, op, path string, body fields, in
 	method, text := http.MethodGet, []byte(nil)
 	if body != nil {
 		method = http.MethodPost
-		if text, err = jsonapi.Encode(op, body); err != nil {
-			return err
+		if text, err = json.Marshal(body); err != nil {
+			return yr.Wrap(op, yr.ParamInvalid, err)
 		}
 	}
 	response, err := jsonapi.Do(ctx, c, op, method, "/yr/v1/tasks"+path, text)

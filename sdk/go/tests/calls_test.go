@@ -2,7 +2,6 @@ package tests
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"syscall"
@@ -13,7 +12,6 @@ import (
 
 	"yr/sdk/go/yr"
 	"yr/test/harness"
-	"yr/test/harness/known"
 )
 
 func TestFunctions(t *testing.T) {
@@ -32,15 +30,6 @@ func TestFunctions(t *testing.T) {
 		require.Equal(t, doubled, get(t, yr.Func2(client, Scale).CallWith(ctx, yr.Value(numbers), two)))
 		require.Equal(t, "A", get(t, yr.Future[string]{Ref: client.FunctionIn(yr.Go, "", "Plain").Call(ctx, "a")}))
 	})
-	t.Run("a value in an any keeps its type, or is refused", func(t *testing.T) {
-		arrived, err := yr.Func1(client, TypeOf).Call(ctx, Entry{ID: 1}).Get(ctx)
-		refused := errors.Is(err, yr.ParamInvalid)
-		require.True(t, err == nil || refused, "%v", err)
-		known.Fault(t, "go-any-loses-type", func(t require.TestingT) {
-			require.True(t, refused || arrived == "tests.Entry", "it has arrived as %s", arrived)
-		})
-	})
-
 	t.Run("references are arguments and results", func(t *testing.T) {
 		three := add.Call(ctx, 1, 2)
 		require.Equal(t, 6, get(t, add.CallWith(ctx, three, three)))

@@ -189,7 +189,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	}
 	c.failsFast, c.own.program = o.FailIfUnreachable, hello.GetEnvVars()[programVariable]
 	if o.Node == nil {
-		c.reader.ReadsPickles, c.reader.OnLoss = true, c.session.CheckLoss
+		c.useProgramValues()
 	}
 	if err := c.session.Open(ctx); err != nil {
 		return nil, err

@@ -71,7 +71,7 @@ func (f *Function) Call(ctx context.Context, args ...any) *Ref {
 }
 
 func (f *Function) target() (t target, err error) {
-	t = target{function: f.definition.Load(), name: f.name}
+	t = target{function: f.definition.Load(), name: f.name, language: f.language}
 	isGo := f.language == Go
 	t.cancel = cancelMode{force: true, interrupt: isGo, recursive: isGo && f.options.Concurrency <= 1}
 	if t.function == nil {
@@ -95,6 +95,7 @@ func WithTrace(ctx context.Context, trace string) context.Context {
 type target struct {
 	number   uint32
 	name     string
+	language Language
 	function *definition // nil: it is an instance
 	instance *made       // nil: it is a function, whose worker can be ended without harm to others
 	cancel   cancelMode
@@ -131,7 +132,7 @@ func (c *Client) start(ctx context.Context, t target, method string, args []any,
 func (c *Client) send(ctx context.Context, o *object, t target, method string, args []any) error {
 	p := packs.Get().(*pack)
 	defer p.free()
-	if err := p.add(args); err != nil {
+	if err := p.add(c, t.language, args); err != nil {
 		return err
 	}
 	hasItemOptions := o.items != nil && o.items.options != ItemOptions{}

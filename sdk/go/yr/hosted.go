@@ -80,7 +80,7 @@ func (h *hosted) save(ctx context.Context) (err error) {
 	if own, ok := h.object.Interface().(binaryState); ok {
 		state, err = own.MarshalBinary()
 	} else if err = portable.CheckType(h.object.Type()); err == nil {
-		state, err = portable.AppendSerialized(nil, h.object.Interface(), nil)
+		state, err = FromContext(ctx).stateWriter().AppendSerialized(nil, h.object.Interface(), nil)
 	}
 	if err != nil {
 		return err

@@ -82,7 +82,7 @@ func (k *Class) begin(ctx context.Context, m *made, args []any) error {
 	}
 	p := packs.Get().(*pack)
 	defer p.free()
-	if err := p.add(args); err != nil {
+	if err := p.add(k.c, k.language, args); err != nil {
 		return err
 	}
 	os := k.c.objects
@@ -193,7 +193,10 @@ func (i *Instance) Call(ctx context.Context, method string, args ...any) *Ref {
 }
 
 func (i *Instance) target(method string) target {
-	return target{number: i.number, name: i.name + "." + method, instance: i.made, cancel: cancelMode{interrupt: i.language == Go}}
+	return target{
+		number: i.number, name: i.name + "." + method, language: i.language, instance: i.made,
+		cancel: cancelMode{interrupt: i.language == Go},
+	}
 }
 
 // Terminate ends the instance and returns when its process has ended, having run its shutdown hook.

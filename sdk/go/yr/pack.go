@@ -41,17 +41,14 @@ func (p *pack) free() {
 }
 
 // add serialises the arguments of a call.
-func (p *pack) add(args []any) error {
+func (p *pack) add(c *Client, callee Language, args []any) error {
 	for _, arg := range args {
 		if r := asRef(arg); r != nil {
 			p.refs = append(p.refs, r)
 		}
 	}
 	p.values = len(p.refs)
-	if args == nil {
-		args = []any{}
-	}
-	return p.draft.Set(args, p.note)
+	return p.draft.SetArguments(c.reader.Mode, callee == Go, args, p.note)
 }
 
 // note is told of every reference in what is serialised.

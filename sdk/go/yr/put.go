@@ -22,7 +22,7 @@ func (c *Client) Put(ctx context.Context, value any) (*Ref, error) {
 func (c *Client) put(ctx context.Context, value any) (*object, error) {
 	p := packs.Get().(*pack)
 	defer p.free()
-	if err := p.draft.Set(value, p.note); err != nil {
+	if err := p.draft.Set(c.reader.Mode, value, p.note); err != nil {
 		return nil, err
 	}
 	contains, err := p.contained(c.objects)

@@ -195,7 +195,7 @@ func (t *task) arguments(r *routine) ([]reflect.Value, error) {
 func (t *task) encode(result any, send func(wire.Value)) error {
 	p, c := packs.Get().(*pack), t.w.c
 	defer p.free()
-	if err := p.draft.Set(result, p.note); err != nil {
+	if err := p.draft.Set(c.reader.Mode, result, p.note); err != nil {
 		return err
 	}
 	contains, err := p.contained(c.objects)

@@ -91,7 +91,7 @@ func runWorker() error {
 
 func (w *worker) attach(c *Client) {
 	w.c, c.worker, w.ctx = c, w, context.WithValue(context.Background(), clientKey{}, c)
-	c.reader.ReadsPickles, c.reader.OnLoss = true, c.session.CheckLoss
+	c.useProgramValues()
 	for frame, handler := range map[wire.Type]func(wire.Header, []byte) error{
 		wire.Define: w.onDefine, wire.TaskType: w.onTask, wire.Taken: w.onTaken, wire.Cancel: w.onCancel,
 		wire.Recall: w.onRecall, wire.Yielded: w.onYielded, wire.Shutdown: w.onShutdown,

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/portable"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
@@ -71,10 +72,27 @@ func Repeat(ctx context.Context, repeatable func(error) bool, try func() error) 
 	return err
 }
 
-// Encode returns the JSON of a program's value.
-func Encode(op string, value any) ([]byte, error) {
+// Encode returns the JSON of a program's value, in the form that the client's edition gives to Python.
+func Encode(c Client, op string, value any) ([]byte, error) {
 	text, err := json.Marshal(value)
-	return text, yr.Wrap(op, yr.ParamInvalid, err)
+	if err != nil {
+		return nil, yr.Wrap(op, yr.ParamInvalid, err)
+	}
+	var a adapter
+	tree, err := a.adapt(parse(text), reflect.ValueOf(value))
+	switch s := c.Session(); {
+	case !a.hasChanged && err == nil:
+	case !s.Edition().Has(edition.GoDurations):
+		s.ReportOldRule(edition.GoDurations)
+		if a.hasDuration {
+			s.WarnOnce(edition.GoDurations, "a time.Duration was sent as nanoseconds, which a timedelta reads as seconds")
+		}
+	case err != nil:
+		return nil, yr.Wrap(op, yr.ParamInvalid, err)
+	default:
+		return json.Marshal(tree)
+	}
+	return text, nil
 }
 
 // Decode reads a result. Unlike json.Unmarshal, it refuses unknown fields, and null for a type that has no nil.
@@ -88,6 +106,16 @@ func Decode[R any](c Client, op string, text []byte) (R, error) {
 		}
 		return zero, yr.E(op, yr.Deserialization, "the result is None, which is no %s; ask for a pointer", wanted)
 	}
+	if c.Session().Edition().Has(edition.GoDurations) {
+		var a adapter
+		tree, err := a.readDurations(parse(text), wanted)
+		if err != nil {
+			return zero, yr.E(op, yr.Deserialization, "the result %.200s is no %s: %v", text, wanted, err)
+		}
+		if a.hasChanged {
+			text, _ = json.Marshal(tree)
+		}
+	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 	decoder.UseNumber()
@@ -95,9 +123,7 @@ func Decode[R any](c Client, op string, text []byte) (R, error) {
 		return zero, yr.E(op, yr.Deserialization, "the result %.200s is no %s: %v", text, wanted, err)
 	}
 	if bytes.Contains(text, []byte("null")) {
-		var value any
-		_ = json.Unmarshal(text, &value) // only a number beyond float64 fails, and the rest is read all the same
-		if err := checkNulls(value, wanted, portable.Loss{}, c.Session().CheckLoss); err != nil {
+		if err := checkNulls(parse(text), wanted, portable.Loss{}, c.Session().CheckLoss); err != nil {
 			return zero, yr.Wrap(op, yr.Deserialization, err)
 		}
 	}

@@ -51,21 +51,33 @@ func checkNulls(value any, t reflect.Type, at portable.Loss, onLoss func(portabl
 	return nil
 }
 
-// typeOfKey returns the type that a map or a struct has for a key. Unless exactly one field matches, it returns any,
-// so that it never disagrees with encoding/json.
+// typeOfKey returns the type that a map or a struct has for a key, or any if it has none.
 func typeOfKey(t reflect.Type, key string) reflect.Type {
 	if t.Kind() == reflect.Map {
 		return t.Elem()
 	}
-	var found []reflect.Type
+	if f, found := fieldOfKey(t, key); found {
+		return f.Type
+	}
+	return reflect.TypeFor[any]()
+}
+
+// fieldOfKey finds a field only if no other one matches as well, so that it never disagrees with encoding/json.
+func fieldOfKey(t reflect.Type, key string) (reflect.StructField, bool) {
+	var exact, folded []reflect.StructField
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if f.IsExported() && strings.EqualFold(cmp.Or(name, f.Name), key) {
-			found = append(found, f.Type)
+		if name = cmp.Or(name, f.Name); f.IsExported() && name == key {
+			exact = append(exact, f)
+		} else if f.IsExported() && strings.EqualFold(name, key) {
+			folded = append(folded, f)
 		}
 	}
-	if len(found) != 1 {
-		return reflect.TypeFor[any]()
+	if len(exact) == 0 {
+		exact = folded
 	}
-	return found[0]
+	if len(exact) != 1 {
+		return reflect.StructField{}, false
+	}
+	return exact[0], true
 }

@@ -38,6 +38,8 @@ class Rule:
     GROUP_THREADS = "group-threads"
     JAVA_LOCK_REUSE = "java-lock-reuse"
     GO_FIELDS = "go-fields"
+    GO_VALUES = "go-values"
+    GO_DURATIONS = "go-durations"
     CHILD_TENANT = "child-tenant"
     ACTOR_THREADS = "actor-threads"
     THREAD_CIRCLES = "thread-circles"
@@ -191,6 +193,16 @@ CHANGES = {
         "0.6",
         "Go drops a field that its struct lacks, and reads `None` as a zero value",
         "Go refuses a value that its type cannot hold",
+    ),
+    Rule.GO_VALUES: (
+        "0.6",
+        "from Go to Go, a nil slice or map arrives empty, a time in UTC, and a value in an `any` as plain data",
+        "from Go to Go, a value arrives equal",
+    ),
+    Rule.GO_DURATIONS: (
+        "0.6",
+        "for tasks and actors, a `time.Duration` is a number of nanoseconds, 2.0 is an `int`, and a nil slice or map is `None`",
+        "a `time.Duration` is a `timedelta`, 2.0 a `float`, and a nil slice or map is empty",
     ),
     Rule.CHILD_TENANT: (
         "0.6",

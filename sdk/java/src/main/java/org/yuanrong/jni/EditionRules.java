@@ -32,6 +32,8 @@ public final class EditionRules {
   public static final String GROUP_THREADS = "group-threads";
   public static final String JAVA_LOCK_REUSE = "java-lock-reuse";
   public static final String GO_FIELDS = "go-fields";
+  public static final String GO_VALUES = "go-values";
+  public static final String GO_DURATIONS = "go-durations";
   public static final String CHILD_TENANT = "child-tenant";
   public static final String ACTOR_THREADS = "actor-threads";
   public static final String THREAD_CIRCLES = "thread-circles";
