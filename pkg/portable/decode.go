@@ -403,6 +403,11 @@ func (d *decoder) setPlain(v reflect.Value, t token, depth int) error {
 		}
 		return d.setMap(v, t, depth+1)
 	}
+	if number := math.Float64frombits(t.number); t.kind == isFloat && v.Kind() == reflect.Float32 && v.OverflowFloat(number) {
+		if err := d.lose(Loss{Reason: "a float is too large for a Go float32; use a float64"}); err != nil {
+			return err
+		}
+	}
 	return setScalar(v, t)
 }
 
@@ -460,7 +465,7 @@ func setScalar(v reflect.Value, t token) error {
 
 func setBytes(v reflect.Value, data []byte) error {
 	if v.Kind() == reflect.Slice {
-		v.SetBytes(append(make([]byte, 0, len(data)), data...))
+		v.SetBytes(append([]byte{}, data...)) // unlike make, this does not clear the memory first
 		return nil
 	}
 	if v.Len() != len(data) {

@@ -15,7 +15,7 @@ type Loss struct {
 	Repeated bool         // two keys belong to Field
 	NoneIn   reflect.Type // if set, a None has arrived for this type, which has no nil
 
-	Reason string // instead of the above: why the sender could not write a part
+	Reason string // instead of the above: any other part, such as one that the sender could not write
 }
 
 // String says what does not fit, and what to do.

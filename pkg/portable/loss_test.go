@@ -74,6 +74,13 @@ func TestEveryLossIsReportedAndNothingElse(t *testing.T) {
 	})
 }
 
+func TestAFloatThatWouldBecomeInfiniteIsALoss(t *testing.T) {
+	for _, row := range []struct{ value, into any }{{1e300, new(float32)}, {[]float64{1, -1e300}, new([]float32)}} {
+		serialized, _ := portable.AppendSerialized(nil, row.value, nil)
+		require.ErrorContains(t, exact.Serialized(serialized, row.into), "too large for a Go float32")
+	}
+}
+
 func TestNoneAmongManyNumbersIsALoss(t *testing.T) {
 	numbers := make([]*int, 100)
 	for i := range 99 {

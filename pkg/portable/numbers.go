@@ -71,20 +71,37 @@ func writeFloats[T float32 | float64](dst []byte, slice reflect.Value) []byte {
 }
 
 func readFloats[T float32 | float64](d *decoder, slice reflect.Value) int {
-	numbers, rest := elements[T](slice), d.b
-	for i := range numbers {
-		switch {
-		case len(rest) >= float64Len && rest[0] == float64_:
-			numbers[i], rest = T(math.Float64frombits(be.Uint64(rest[1:]))), rest[float64Len:]
-		case len(rest) >= float32Len && rest[0] == float32_:
-			numbers[i], rest = T(math.Float32frombits(be.Uint32(rest[1:]))), rest[float32Len:]
-		default:
+	numbers := elements[T](slice)
+	first := readDoubles(numbers, d.b)
+	rest := d.b[first*float64Len:]
+	for i := first; i < len(numbers); i++ {
+		if len(rest) < float32Len || rest[0] != float32_ {
 			d.b = rest
 			return i
 		}
+		numbers[i], rest = T(math.Float32frombits(be.Uint32(rest[1:]))), rest[float32Len:]
 	}
 	d.b = rest
 	return len(numbers)
+}
+
+// readDoubles reads floats of 64 bits until another value comes, or one that is too large for a T.
+//
+// hot: once per element, so the loop has no checks of bounds.
+func readDoubles[T float32 | float64](numbers []T, b []byte) int {
+	if len(b) < float64Len {
+		return 0
+	}
+	in := unsafe.Slice((*[float64Len]byte)(unsafe.Pointer(unsafe.SliceData(b))), min(len(numbers), len(b)/float64Len))
+	numbers = numbers[:len(in)]
+	for i := range in {
+		x := math.Float64frombits(be.Uint64(in[i][1:]))
+		if in[i][0] != float64_ || unsafe.Sizeof(T(0)) == 4 && math.Abs(x) > math.MaxFloat32 {
+			return i
+		}
+		numbers[i] = T(x)
+	}
+	return len(in)
 }
 
 func writeIntegers[T integer](dst []byte, slice reflect.Value) []byte {

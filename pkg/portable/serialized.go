@@ -105,7 +105,7 @@ func (r Reader) Serialized(b []byte, into any) error {
 		return r.decode(body, notes, into)
 	}
 	if p, ok := into.(*[]byte); ok && notes == nil {
-		*p = append(make([]byte, 0, len(body)), body...)
+		*p = append([]byte{}, body...)
 		return nil
 	}
 	return r.decode(appendBin(body), notes, into)

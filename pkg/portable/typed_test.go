@@ -118,3 +118,28 @@ func BenchmarkDecodeStruct(b *testing.B) {
 		_ = portable.DecodeSerialized(serialized, &tree, nil)
 	}
 }
+
+// BenchmarkLargeSlice has the steps of passing 80 MiB, beside one copy. "allocate" is a part of "read".
+func BenchmarkLargeSlice(b *testing.B) {
+	from, to := slices.Repeat([]float64{0.1}, 10<<20), slices.Repeat([]float64{0.2}, 10<<20)
+	var draft portable.Draft
+	require.NoError(b, draft.Set(portable.Exact, from, nil))
+	shared := make([]byte, 0, draft.Size())
+	write := func() {
+		shared = shared[:0]
+		_ = draft.Write(64<<10, func(part []byte) error { shared = append(shared, part...); return nil })
+	}
+	write()
+	for name, step := range map[string]func(){
+		"copy":     func() { copy(to, from) },
+		"write":    write,
+		"allocate": func() { to = make([]float64, len(from)) },
+		"read":     func() { _ = portable.DecodeSerialized(shared, &to, nil) },
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				step()
+			}
+		})
+	}
+}

@@ -38,7 +38,7 @@ func describeError(err error) (errorValue, error) {
 	if arrived, ok := err.(*arrivedError); ok { //nolint:errorlint // a wrapper has another text
 		return arrived.errorValue, nil
 	}
-	return errorValue{fmt.Sprintf("%T", err), err.Error()}, nil
+	return errorValue{fmt.Sprintf("%T", err), fmt.Sprint(err)}, nil
 }
 
 func rebuildError(value errorValue) (error, error) { return &arrivedError{value}, nil } //nolint:revive // the value is an error
