@@ -52,6 +52,11 @@ soak-mixed: build sdks $(RELEASED) ## programs that mix all features on real nod
 soak-operator: build $(RELEASED) ## the manual's procedures in any order while machines fail, with 4 seeds (SEEDS=n SEED=n)
 	YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(call seeded,4) -tags long -v ./test/operator -run TestAnOperatorsLife
 
+.PHONY: soak-values
+soak-values: build sdks ## generated types and values on every path between the languages, with 10 seeds (SEEDS=n SEED=n)
+	YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,10)) $(PYTHON) -m pytest test/languages/test_values.py -k generated
+	RAPID_CHECKS=20000 CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 ./pkg/portable
+
 .PHONY: soak-trees
 soak-trees: build ## generated trees of work on real nodes for MINUTES (20) (SEED=n; FAULTS=0: none; COVER=1: with coverage; PROGRAM=FILE)
 	YR_TREE_MINUTES=$(or $(MINUTES),20) YR_TREE_FAULTS=$(FAULTS) YR_TREE=$(abspath $(PROGRAM)) $(if $(COVER),scripts/coverage.sh) env \

@@ -27,9 +27,10 @@
 // What a function returns as something else, an object of a class for one, is an error with
 // the code [Deserialization].
 //
-// The tag "-" leaves a field out. Nil slices and maps are sent as empty ones. A value must fit its type: 300 does not
-// fit a uint8, nor text an int. A contiguous NumPy array of numbers is read as a slice. A parameter of the type
-// [Future] gets the reference itself, and not its value.
+// From Go to Go a value arrives equal, or the call fails; see [RegisterType] and [RegisterCodec]. The tag `yr:"-"` leaves
+// a field out. Other languages get nil slices and maps as empty ones, as Go does before edition 0.6. A value must fit its
+// type: 300 does not fit a uint8, nor text an int. A contiguous NumPy array of numbers is read as a slice. A parameter of
+// the type [Future] gets the reference itself, and not its value.
 //
 // # Errors
 //

@@ -79,8 +79,8 @@ func asRef(value any) *Ref {
 
 func (r *Ref) ref() *Ref { return r }
 
-// Get waits for an object and returns its value as a T. With any, it has the types that
-// the package's comment lists, integers being int64.
+// Get waits for an object and returns its value as a T. With any, a value from Go has its own type, and one
+// from another language has the types that the package's comment lists, integers being int64.
 func Get[T any](ctx context.Context, r *Ref) (T, error) {
 	var v T
 	err := r.read(ctx, &v)
