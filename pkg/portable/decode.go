@@ -353,8 +353,11 @@ func (d *decoder) set(v reflect.Value, t token, depth int) error {
 
 // setPlain does not apply the notes of t itself.
 func (d *decoder) setPlain(v reflect.Value, t token, depth int) error {
-	readsText := !d.ignoresText && v.Type() != predeclared[reflect.String]
+	readsText := !d.ignoresText
 	d.ignoresText = false
+	if t.kind > isNil && t.kind <= isText && v.Kind() != reflect.Float32 && v.Type() == predeclared[v.Kind()] {
+		return setScalar(v, t)
+	}
 	if d.hasCodec(v.Type()) {
 		return d.setCoded(v, t, depth)
 	}
@@ -540,7 +543,7 @@ func (d *decoder) setStruct(v reflect.Value, t token, depth int) error {
 	if len(fs.list) > len(isSet) {
 		isSet = make([]bool, len(fs.list))
 	}
-	for range t.n {
+	for i := range t.n {
 		key, err := d.next()
 		if err != nil {
 			return err
@@ -548,7 +551,7 @@ func (d *decoder) setStruct(v reflect.Value, t token, depth int) error {
 		if key.kind != isText {
 			return unreadable("%s is a key, and a Go %s has names only", key, v.Type())
 		}
-		f := fs.find(string(key.data))
+		f := fs.find(key.data, i)
 		if f == nil {
 			if err := d.lose(Loss{Struct: v.Type(), Field: string(key.data)}); err != nil {
 				return err

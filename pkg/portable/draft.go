@@ -87,12 +87,25 @@ func (d *Draft) Named(id yr.ID) *Draft {
 
 // Flatten copies the whole value into Bytes.
 func (d *Draft) Flatten() {
-	whole := make([]byte, 0, d.Size())
-	_ = d.Write(largeSlice, func(part []byte) error {
-		whole = append(whole, part...)
-		return nil
-	})
+	whole := make([]byte, d.Size())
+	d.CopyTo(whole)
 	d.Bytes, d.gaps = whole, nil
+}
+
+// CopyTo writes the whole value into memory of its Size. Unlike Write, it converts numbers in place.
+func (d *Draft) CopyTo(memory []byte) {
+	const spare = 8 // elements that are converted apart, because a codec may write a few bytes beyond its output
+	dst, written := memory[:0:d.Size()], 0
+	for _, g := range d.gaps {
+		dst, written = append(append(dst, d.Bytes[written:g.at]...), g.raw...), g.at
+		if g.raw == nil {
+			codec, _ := numberCodecOf(g.numbers)
+			n := g.numbers.Len()
+			dst = codec.writeFixed(dst, g.numbers.Slice(0, n-spare))
+			dst = append(dst, codec.writeFixed(nil, g.numbers.Slice(n-spare, n))...)
+		}
+	}
+	copy(memory[len(dst):], d.Bytes[written:])
 }
 
 // Write passes the value to write in consecutive parts. It converts numbers in a buffer of about bufferSize bytes.

@@ -249,9 +249,8 @@ func (e *encoder) fields(v reflect.Value, depth int) error {
 }
 
 func (e *encoder) field(f *field, value reflect.Value, depth int) error {
-	if err := e.text(f.name); err != nil {
-		return err
-	}
+	e.head(len(f.name), fixStr, 31, str8, str16, str32)
+	e.dst = append(e.dst, f.name...)
 	err := e.reflected(value, depth)
 	if err == nil || errors.Is(err, errTooDeep) && depth > maxPath {
 		return err

@@ -39,12 +39,20 @@ type lostField struct {
 
 // in is the field of v, if it travels: no nil pointer is on the way and it is not to be left out.
 func (f *field) in(v reflect.Value) (reflect.Value, bool) {
+	if len(f.index) == 1 && !f.omitEmpty {
+		return v.Field(f.index[0]), true
+	}
 	found, err := v.FieldByIndexErr(f.index)
 	return found, err == nil && !(f.omitEmpty && found.IsZero())
 }
 
-// find is the field of a name, whatever its case if there is none that is written so.
-func (fs *fields) find(name string) *field {
+// find is the field of a key, whatever its case if there is none that is written so. A Go sender has the field at the
+// key's position, unless it has left out an earlier one.
+func (fs *fields) find(key []byte, position int) *field {
+	if position < len(fs.list) && fs.list[position].name == string(key) && len(fs.by) == len(fs.list) {
+		return &fs.list[position]
+	}
+	name := string(key)
 	if f := fs.by[name]; f != nil {
 		return f
 	}

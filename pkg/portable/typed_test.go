@@ -104,6 +104,9 @@ func TestADraftWritesItsLargeSlicesInParts(t *testing.T) {
 		var whole []byte
 		require.NoError(t, d.Write(1000, func(part []byte) error { whole = append(whole, part...); return nil }))
 		require.EqualValues(t, len(whole), d.Size())
+		inPlace := make([]byte, len(whole)+1)
+		d.CopyTo(inPlace)
+		require.True(t, slices.Equal(append(whole, 0), inPlace))
 		var got large
 		require.NoError(t, portable.DecodeSerialized(whole, &got, nil))
 		require.True(t, reflect.DeepEqual(value, got))
@@ -119,22 +122,17 @@ func BenchmarkDecodeStruct(b *testing.B) {
 	}
 }
 
-// BenchmarkLargeSlice has the steps of passing 80 MiB, beside one copy. "allocate" is a part of "read".
+// BenchmarkLargeSlice has the steps of passing 80 MiB, beside one copy.
 func BenchmarkLargeSlice(b *testing.B) {
 	from, to := slices.Repeat([]float64{0.1}, 10<<20), slices.Repeat([]float64{0.2}, 10<<20)
 	var draft portable.Draft
 	require.NoError(b, draft.Set(portable.Exact, from, nil))
-	shared := make([]byte, 0, draft.Size())
-	write := func() {
-		shared = shared[:0]
-		_ = draft.Write(64<<10, func(part []byte) error { shared = append(shared, part...); return nil })
-	}
-	write()
+	shared := make([]byte, draft.Size())
+	draft.CopyTo(shared)
 	for name, step := range map[string]func(){
-		"copy":     func() { copy(to, from) },
-		"write":    write,
-		"allocate": func() { to = make([]float64, len(from)) },
-		"read":     func() { _ = portable.DecodeSerialized(shared, &to, nil) },
+		"copy":  func() { copy(to, from) },
+		"write": func() { draft.CopyTo(shared) },
+		"read":  func() { _ = portable.DecodeSerialized(shared, &to, nil) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

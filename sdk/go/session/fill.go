@@ -50,6 +50,9 @@ func FillAll(rooms []Room, values [][]byte) error {
 	return cmp.Or(failed[:]...)
 }
 
+// IsWarm reports whether writing to Bytes is the fastest way to fill r: its pages are mapped, and on this machine.
+func (r *Room) IsWarm() bool { return !r.slab.isCopy && !r.cold }
+
 // Fill writes the concatenated parts of a value into r. A further call continues the value.
 func (r *Room) Fill(parts ...[]byte) error {
 	for _, part := range parts {

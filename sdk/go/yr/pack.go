@@ -160,7 +160,9 @@ func (c *Client) place(ctx context.Context, draft *portable.Draft, isAccepted bo
 	if err != nil {
 		return room, err
 	}
-	if err = draft.Write(bufferSize, func(part []byte) error { return room.Fill(part) }); err != nil {
+	if room.IsWarm() {
+		draft.CopyTo(room.Bytes())
+	} else if err = draft.Write(bufferSize, func(part []byte) error { return room.Fill(part) }); err != nil {
 		room.Drop()
 	}
 	return room, err
