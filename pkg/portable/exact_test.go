@@ -68,7 +68,7 @@ func init() {
 		func(text string) (c cents, err error) { c.amount, err = strconv.Atoi(text); return c, err })
 	portable.RegisterCodec(
 		func(err error) (string, error) { return err.Error(), nil },
-		func(text string) (error, error) { return errors.New(text), nil }) //nolint:revive // the value is an error
+		func(text string) (error, error) { return errors.New(text), nil })
 	for _, values := range leaves {
 		portable.RegisterType(values.Type().Elem())
 	}

@@ -41,7 +41,7 @@ func describeError(err error) (errorValue, error) {
 	return errorValue{fmt.Sprintf("%T", err), fmt.Sprint(err)}, nil
 }
 
-func rebuildError(value errorValue) (error, error) { return &arrivedError{value}, nil } //nolint:revive // the value is an error
+func rebuildError(value errorValue) (error, error) { return &arrivedError{value}, nil }
 
 // arrivedError has the text of an error inside a value. errors.As finds an [Exception] with its type.
 type arrivedError struct{ errorValue }
