@@ -98,12 +98,15 @@ func TestADraftWritesItsLargeSlicesInParts(t *testing.T) {
 		slices.Repeat([]uint32{0, 1, math.MaxUint32}, n),
 	}
 	var draft portable.Draft
-	require.NoError(t, draft.Set(value, nil))
+	require.NoError(t, draft.Set(portable.Exact, value, nil))
 	require.Less(t, len(draft.Bytes), 200)
 	for _, d := range []*portable.Draft{&draft, draft.Named([20]byte{})} {
 		var whole []byte
 		require.NoError(t, d.Write(1000, func(part []byte) error { whole = append(whole, part...); return nil }))
 		require.EqualValues(t, len(whole), d.Size())
+		inPlace := make([]byte, len(whole)+1)
+		d.CopyTo(inPlace)
+		require.True(t, slices.Equal(append(whole, 0), inPlace))
 		var got large
 		require.NoError(t, portable.DecodeSerialized(whole, &got, nil))
 		require.True(t, reflect.DeepEqual(value, got))
@@ -116,5 +119,25 @@ func BenchmarkDecodeStruct(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		_ = portable.DecodeSerialized(serialized, &tree, nil)
+	}
+}
+
+// BenchmarkLargeSlice has the steps of passing 80 MiB, beside one copy.
+func BenchmarkLargeSlice(b *testing.B) {
+	from, to := slices.Repeat([]float64{0.1}, 10<<20), slices.Repeat([]float64{0.2}, 10<<20)
+	var draft portable.Draft
+	require.NoError(b, draft.Set(portable.Exact, from, nil))
+	shared := make([]byte, draft.Size())
+	draft.CopyTo(shared)
+	for name, step := range map[string]func(){
+		"copy":  func() { copy(to, from) },
+		"write": func() { draft.CopyTo(shared) },
+		"read":  func() { _ = portable.DecodeSerialized(shared, &to, nil) },
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				step()
+			}
+		})
 	}
 }

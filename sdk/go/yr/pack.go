@@ -41,7 +41,7 @@ func (p *pack) free() {
 }
 
 // add serialises the arguments of a call.
-func (p *pack) add(args []any) error {
+func (p *pack) add(c *Client, callee Language, args []any) error {
 	for _, arg := range args {
 		if _, isMissing := arg.(missingArgument); isMissing {
 			return errNoRef
@@ -51,10 +51,7 @@ func (p *pack) add(args []any) error {
 		}
 	}
 	p.values = len(p.refs)
-	if args == nil {
-		args = []any{}
-	}
-	return p.draft.Set(args, p.note)
+	return p.draft.SetArguments(c.reader.Mode, callee == Go, args, p.note)
 }
 
 // note is told of every reference in what is serialised.
@@ -166,7 +163,9 @@ func (c *Client) place(ctx context.Context, draft *portable.Draft, isAccepted bo
 	if err != nil {
 		return room, err
 	}
-	if err = draft.Write(bufferSize, func(part []byte) error { return room.Fill(part) }); err != nil {
+	if room.IsWarm() {
+		draft.CopyTo(room.Bytes())
+	} else if err = draft.Write(bufferSize, func(part []byte) error { return room.Fill(part) }); err != nil {
 		room.Drop()
 	}
 	return room, err

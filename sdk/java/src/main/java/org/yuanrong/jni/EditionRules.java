@@ -33,6 +33,8 @@ public final class EditionRules {
   public static final String JAVA_LOCK_REUSE = "java-lock-reuse";
   public static final String JAVA_KEYS = "java-keys";
   public static final String GO_FIELDS = "go-fields";
+  public static final String GO_VALUES = "go-values";
+  public static final String GO_DURATIONS = "go-durations";
   public static final String GO_ERRORS = "go-errors";
   public static final String CHILD_TENANT = "child-tenant";
   public static final String ACTOR_THREADS = "actor-threads";
