@@ -98,6 +98,14 @@ func Raise(ctx context.Context, name string, further int) error {
 	return raisers[name](ctx, yr.FromContext(ctx))
 }
 
+// Outcome has an error in a field.
+type Outcome struct{ Err error }
+
+// Report returns a raiser's error inside its result.
+func Report(ctx context.Context, name string) (Outcome, error) {
+	return Outcome{raisers[name](ctx, yr.FromContext(ctx))}, nil
+}
+
 func found[T error](err error) string {
 	value, ok := errors.AsType[T](err)
 	if !ok {
@@ -131,6 +139,9 @@ func TestErrorsAnswerAsTheyDoLocally(t *testing.T) {
 			require.Equal(t, answers(raiser(ctx, client)), answers(remote), "%s through %d calls: %v", name, further, remote)
 			require.Equal(t, yr.UserException, yr.CodeOf(remote))
 		}
+		outcome, err := yr.Func1(client, Report).Call(ctx, name).Get(ctx)
+		require.NoError(t, err)
+		require.Equal(t, answers(raiser(ctx, client)), answers(outcome.Err), "%s in a field", name)
 	}
 	require.NotErrorIs(t, raise.Call(ctx, "heap", 0).Wait(ctx), errNoItem)
 	require.Panics(t, func() { yr.RegisterError("late", errNoItem) })

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	yr.Register(Add, Echo, Fail, Fibonacci, Hold, Nest, Scale, Secret, Count, Sum, AddTo, ThirdTime, Plain, NewCounter)
 	yr.Register(Book, NewLedger, TypeOf)
 	registerValues()
-	yr.Register(Raise, Unwind, till, Die)
+	yr.Register(Raise, Report, Unwind, till, Die)
 	registerErrors()
 	yr.Main(func() {
 		_ = os.Setenv(edition.Variable, string(edition.Newest))

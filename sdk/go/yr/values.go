@@ -3,6 +3,7 @@ package yr
 // What a program can add to the encoding of its values, and which encoding its edition chooses.
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"sync"
@@ -32,23 +33,43 @@ func init() {
 type errorValue struct {
 	Type    string `yr:"type"`
 	Message string `yr:"message"`
+	Report  []byte `json:"-"` // an errorReport as JSON, which only Go gets
 }
 
 func describeError(err error) (errorValue, error) {
 	if arrived, ok := err.(*arrivedError); ok { //nolint:errorlint // a wrapper has another text
 		return arrived.errorValue, nil
 	}
-	return errorValue{fmt.Sprintf("%T", err), fmt.Sprint(err)}, nil
+	report, failure := json.Marshal(reportOf(err))
+	return errorValue{fmt.Sprintf("%T", err), fmt.Sprint(err), report}, failure
 }
 
-func rebuildError(value errorValue) (error, error) { return &arrivedError{value}, nil }
+// rebuildError returns a registered variable itself, and a value of a registered type as that type.
+func rebuildError(value errorValue) (error, error) {
+	arrived := &arrivedError{value, &Exception{Class: value.Type, Message: value.Message}}
+	if len(value.Report) == 0 {
+		return arrived, nil
+	}
+	if err := json.Unmarshal(value.Report, &arrived.exception.report); err != nil {
+		return nil, err
+	}
+	rebuilt := arrived.exception.Unwrap()
+	if _, isStandIn := rebuilt.(*arrivedNode); rebuilt == nil || isStandIn || fmt.Sprint(rebuilt) != value.Message { //nolint:errorlint // the root
+		return arrived, nil
+	}
+	return rebuilt, nil
+}
 
-// arrivedError has the text of an error inside a value. errors.As finds an [Exception] with its type.
-type arrivedError struct{ errorValue }
+// arrivedError stands for an error inside a value. errors.Is and errors.As answer as for one that a function has
+// returned, and also find an [Exception] with its type.
+type arrivedError struct {
+	errorValue
+	exception *Exception
+}
 
 func (e *arrivedError) Error() string { return e.Message }
 
-func (e *arrivedError) Unwrap() error { return &Exception{Class: e.Type, Message: e.Message} }
+func (e *arrivedError) Unwrap() error { return e.exception }
 
 // useProgramValues is for every client but the daemon's own, whose values are plain.
 func (c *Client) useProgramValues() {
