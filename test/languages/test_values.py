@@ -9,6 +9,7 @@ import functools
 import os
 import random
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from node import ROOT, build
@@ -17,14 +18,6 @@ from values.trips import Run, Trip
 
 FAILED_SEEDS = ROOT / "test" / "failed-seeds.txt"
 FIXED_SEED = 1
-
-# What each known fault does, and to which receivers.
-KNOWN_FAULTS = {
-    "cpp-drops-fields": (verdict.DROPPED, {"cpp"}),
-    "float-becomes-infinite": (verdict.INFINITE, {"cpp", "java"}),
-    "java-coerces-fields": (verdict.COERCED, {"java"}),
-    "error-names-no-field": (verdict.UNNAMED, {"cpp", "java"}),
-}
 
 TripsOfSeed = Callable[[int], list[Trip]]
 
@@ -49,25 +42,18 @@ def trips(java_sdk: None, tmp_path_factory: pytest.TempPathFactory) -> TripsOfSe
     return functools.cache(lambda seed: Run(seed, tmp_path_factory.mktemp("values")).trips())
 
 
-def faults(trips: list[Trip]) -> dict[str, list[str]]:
-    """Describes one trip for each kind of fault, by the name of its known fault or else by ""."""
-    table, examples = verdict.read_table(), {}
-    for trip in trips:
-        for row in verdict.explain(trip, table)[0]:
-            names = [name for name, (known, where) in KNOWN_FAULTS.items() if row == known and trip.receiver in where]
-            examples.setdefault(("".join(names), row, trip.sender, trip.receiver), trip)
-    found: dict[str, list[str]] = {}
-    for (name, (what, how), sender, receiver), trip in examples.items():
-        outcome = trip.error[:500] or repr(trip.arrived)
-        found.setdefault(name, []).append(
-            f"{trip.path}, {sender} to {receiver}: {what}: {how}\n{trip.value!r}\n{outcome}"
-        )
-    return found
+def faults(trips: list[Trip]) -> dict[tuple[verdict.Row, str, str], Trip]:
+    """Returns one trip for each row, sender and receiver that the manual's table lacks."""
+    table = verdict.read_table()
+    return {(row, trip.sender, trip.receiver): trip for trip in trips for row in verdict.explain(trip, table)[0]}
 
 
 @pytest.mark.parametrize("seed", chosen_seeds())
 def test_generated_values_arrive_as_the_manual_says(trips: TripsOfSeed, seed: int) -> None:
-    unknown = faults(trips(seed)).get("", [])
+    unknown = [
+        f"{trip.path}, {sender} to {receiver}: {what}: {how}\n{trip.value!r}\n{trip.error[:500] or repr(trip.arrived)}"
+        for ((what, how), sender, receiver), trip in faults(trips(seed)).items()
+    ]
     if unknown and seed not in usual_seeds():
         with FAILED_SEEDS.open("a") as file:
             print("test_values", seed, file=file)
@@ -79,14 +65,10 @@ def test_each_row_of_the_table_happens(trips: TripsOfSeed) -> None:
     assert {row for trip in trips(FIXED_SEED) for row in verdict.explain(trip, table)[1]} == set(table)
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param("cpp-drops-fields", marks=pytest.mark.known_fault("cpp-drops-fields")),
-        pytest.param("float-becomes-infinite", marks=pytest.mark.known_fault("float-becomes-infinite")),
-        pytest.param("java-coerces-fields", marks=pytest.mark.known_fault("java-coerces-fields")),
-        pytest.param("error-names-no-field", marks=pytest.mark.known_fault("error-names-no-field")),
-    ],
-)
-def test_a_known_fault_is_gone(trips: TripsOfSeed, name: str) -> None:
-    assert not faults(trips(FIXED_SEED)).get(name)
+@pytest.mark.long
+@pytest.mark.edition("0.5")
+@pytest.mark.usefixtures("trips")
+def test_edition_0_5_converts_what_the_newest_edition_refuses(tmp_path: Path) -> None:
+    found = {(row, receiver) for row, _, receiver in faults(Run(FIXED_SEED, tmp_path).trips())}
+    assert {(verdict.DROPPED, "cpp"), (verdict.COERCED, "java")} <= found
+    assert not any(row == verdict.INFINITE for row, _ in found)

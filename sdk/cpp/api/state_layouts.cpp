@@ -1,8 +1,10 @@
 #include "api/state_layouts.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
+#include "api/edition.h"
 #include "api/registry.h"
 
 namespace YR::internal {
@@ -24,6 +26,16 @@ std::vector<std::string> SplitMembers(std::string_view text) {
     }
     return names;
 }
+
+// A msgpack::type_error, which programs may catch, with a reason and the members that lead to it.
+struct MemberError : msgpack::type_error {
+    MemberError(std::string why, std::string where) : reason(std::move(why)), path(std::move(where)) {
+        text = path.empty() ? reason : reason + " in the member " + path;
+    }
+    const char *what() const noexcept override { return text.c_str(); }
+
+    std::string reason, path, text;
+};
 
 template <typename List, typename TypeOfMember>
 StateLayouts::Layout LayoutOf(const char *text, const List &members, TypeOfMember typeOf) {
@@ -107,6 +119,32 @@ void NoteMembers(const std::type_info &type, const char *names, std::initializer
 bool ReadMembers(const std::type_info &type, const char *names, std::initializer_list<StateMember> members,
                  const msgpack::object &stored, ConvertMember convert, void *object) {
     return activeLayouts && activeLayouts->Read(type, names, members, stored, convert, object);
+}
+
+void FailMember(const char *names, size_t position, const msgpack::type_error &cause) {
+    const std::vector<std::string> all = SplitMembers(names);
+    const std::string name = position < all.size() ? all[position] : std::to_string(position);  // a macro can be several
+    const auto *inner = dynamic_cast<const MemberError *>(&cause);
+    if (!inner) throw MemberError(cause.what(), name);
+    throw MemberError(inner->reason, inner->path.empty() ? name : name + "." + inner->path);
+}
+
+void MeetExtraMembers(const std::type_info &type, size_t stored, size_t declared) {
+    const std::string what = "the value has " + std::to_string(stored) + " members, and " + TypeName(type) + " has " +
+                             std::to_string(declared);
+    if (EditionHas(edition::kCppMembers)) throw MemberError(what, "");
+    NoticeOldRule(edition::kCppMembers, what.c_str());
+}
+
+void CheckFloats(const msgpack::object &value) {
+    if (value.type == msgpack::type::ARRAY) {
+        std::for_each(value.via.array.ptr, value.via.array.ptr + value.via.array.size, CheckFloats);
+    } else if (value.type == msgpack::type::MAP) {
+        for (uint32_t i = 0; i < value.via.map.size; i++) CheckFloats(value.via.map.ptr[i].val);
+    } else if (value.type == msgpack::type::FLOAT64 && std::isfinite(value.via.f64) &&
+               std::isinf(static_cast<float>(value.via.f64))) {
+        throw MemberError("a number is too large for a float", "");
+    }
 }
 
 }  // namespace YR::internal

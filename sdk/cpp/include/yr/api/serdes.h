@@ -11,6 +11,7 @@
 #include "yr/api/buffer.h"
 #include "yr/api/exception.h"
 #include "yr/api/numbers.h"
+#include "yr/api/state_members.h"
 
 namespace YR {
 namespace internal {
@@ -124,13 +125,17 @@ private:
 
 template <typename T>
 T Convert(Input &input, std::false_type /*numbers*/) {
+    CheckFloatsOf<T>(input.Object());
     return input.Object().as<T>();
 }
 
 template <typename T>
 T Convert(Input &input, std::true_type /*numbers*/) {
     T numbers;
-    if (!&ReadNumbers || !ReadNumbers(input, NumberSink(numbers))) input.Object().convert(numbers);
+    if (!&ReadNumbers || !ReadNumbers(input, NumberSink(numbers))) {
+        CheckFloatsOf<T>(input.Object());
+        input.Object().convert(numbers);
+    }
     return numbers;
 }
 

@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.BeanDescription;
 import com.fasterxml.jackson.databind.DeserializationConfig;
 import com.fasterxml.jackson.databind.DeserializationContext;
 import com.fasterxml.jackson.databind.JsonDeserializer;
+import com.fasterxml.jackson.databind.JsonMappingException;
 import com.fasterxml.jackson.databind.deser.BeanDeserializer;
 import com.fasterxml.jackson.databind.deser.BeanDeserializerBase;
 import com.fasterxml.jackson.databind.deser.BeanDeserializerModifier;
@@ -69,7 +70,11 @@ final class BeansFromMaps extends BeanDeserializerModifier {
               this, "the field '%s' cannot be null", property.getName());
         }
         missing.remove(property);
-        values.put(property, property.deserialize(parser, context));
+        try {
+          values.put(property, property.deserialize(parser, context));
+        } catch (IOException | RuntimeException e) {
+          throw JsonMappingException.wrapWithPath(e, bean.handledType(), property.getName());
+        }
       }
       if (!missing.isEmpty()) {
         return context.reportInputMismatch(this, "the map lacks the fields %s", names(missing));

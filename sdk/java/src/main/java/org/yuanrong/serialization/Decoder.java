@@ -1,5 +1,6 @@
 package org.yuanrong.serialization;
 
+import com.fasterxml.jackson.databind.JsonMappingException;
 import java.io.EOFException;
 import java.io.IOException;
 import java.lang.reflect.Type;
@@ -7,6 +8,7 @@ import java.lang.reflect.TypeVariable;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.StringJoiner;
 import org.msgpack.core.MessageFormat;
 import org.msgpack.core.MessagePack;
 import org.msgpack.core.MessagePack.Code;
@@ -223,8 +225,21 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
       position += length;
       return value;
     } catch (IOException e) {
-      throw mismatch(type, ": " + Errors.shorten(e.getMessage()), e);
+      throw mismatch(type, ": " + Errors.shorten(e.getMessage()) + fieldOf(e), e);
     }
+  }
+
+  /** Returns words for the field in which reading has failed, or none. */
+  static String fieldOf(IOException failure) {
+    StringJoiner path = new StringJoiner(".", " (in the field ", ")").setEmptyValue("");
+    if (failure instanceof JsonMappingException) {
+      for (JsonMappingException.Reference step : ((JsonMappingException) failure).getPath()) {
+        if (step.getFieldName() != null) {
+          path.add(Errors.shorten(step.getFieldName()));
+        }
+      }
+    }
+    return path.toString();
   }
 
   private JavaFormReader formReader() {

@@ -6,7 +6,7 @@ import com.fasterxml.jackson.core.util.JsonParserDelegate;
 import java.io.IOException;
 
 /**
- * Refuses a number that an integer type cannot hold. The MessagePack parser would cut it silently.
+ * Refuses a number that its type cannot hold. The MessagePack parser would cut it silently.
  */
 final class ExactNumbers extends JsonParserDelegate {
   ExactNumbers(JsonParser parser) {
@@ -36,6 +36,13 @@ final class ExactNumbers extends JsonParserDelegate {
   public long getLongValue() throws IOException {
     long n = super.getLongValue();
     require(n == getDoubleValue());
+    return n;
+  }
+
+  @Override
+  public float getFloatValue() throws IOException {
+    float n = super.getFloatValue();
+    require(!Float.isInfinite(n) || Double.isInfinite(getDoubleValue()));
     return n;
   }
 
