@@ -62,6 +62,8 @@ const (
 	SecondInit              Rule = "second-init"
 	CronPeriod              Rule = "cron-period"
 	TenantUserIds           Rule = "tenant-user-ids"
+	CppMembers              Rule = "cpp-members"
+	JavaCoercions           Rule = "java-coercions"
 )
 
 var table = []Change{
@@ -314,5 +316,15 @@ var table = []Change{
 		Rule: TenantUserIds, Scope: Cluster, Since: "0.6", Option: "",
 		Old: "a tenant's user ID can lie in SSSD's range, and passes to the next tenant of its name",
 		New: "a new user ID lies above that range, and was never a removed tenant's",
+	},
+	{
+		Rule: CppMembers, Scope: Program, Since: "0.6", Option: "`MSGPACK_DEFINE`",
+		Old: "C++ drops the last members of a value if its class with `YR_STATE` has fewer",
+		New: "such a value is an error",
+	},
+	{
+		Rule: JavaCoercions, Scope: Program, Since: "0.6", Option: "a parameter or field of the type `Object`",
+		Old: "Java converts between text, numbers, booleans and `null`, such as empty text to 0",
+		New: "a value of another type is an error",
 	},
 }

@@ -123,7 +123,8 @@ bool ReadMembers(const std::type_info &type, const char *names, std::initializer
 
 void FailMember(const char *names, size_t position, const msgpack::type_error &cause) {
     const std::vector<std::string> all = SplitMembers(names);
-    const std::string name = position < all.size() ? all[position] : std::to_string(position);  // a macro can be several
+    const std::string name =
+        position < all.size() ? all[position] : std::to_string(position);  // a macro can be several
     const auto *inner = dynamic_cast<const MemberError *>(&cause);
     if (!inner) throw MemberError(cause.what(), name);
     throw MemberError(inner->reason, inner->path.empty() ? name : name + "." + inner->path);

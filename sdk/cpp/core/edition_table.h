@@ -127,6 +127,12 @@ constexpr Rule kSecondInit{"second-init", "0.6",
 constexpr Rule kCronPeriod{"cron-period", "0.6",
     "a schedule with `@every` and less than a second, such as `0s`, runs every second",
     "a period of less than a second is refused"};
+constexpr Rule kCppMembers{"cpp-members", "0.6",
+    "C++ drops the last members of a value if its class with `YR_STATE` has fewer",
+    "such a value is an error"};
+constexpr Rule kJavaCoercions{"java-coercions", "0.6",
+    "Java converts between text, numbers, booleans and `null`, such as empty text to 0",
+    "a value of another type is an error"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -167,6 +173,8 @@ constexpr Rule kRules[] = {
     kThreadCircles,
     kSecondInit,
     kCronPeriod,
+    kCppMembers,
+    kJavaCoercions,
 };
 // clang-format on
 

@@ -30,6 +30,7 @@ KEY_DURATION = "a duration in a key", "an error"
 ROUNDED = "a number, where a float is declared", "the nearest float"
 DECIMAL = "a float of 32 bits", "its shortest decimal"
 SAME_BYTES = "text, where bytes are declared, or the reverse", "the same bytes"
+AS_UTF_8 = "text, where bytes are declared", "its UTF-8"
 AS_JSON = "bytes or a time, where text is declared, or the reverse", "converted to or from base64 or ISO 8601"
 
 # What no row allows.
@@ -154,6 +155,8 @@ class Comparison:
             yield AS_JSON
         elif self.trip.receiver == "cpp" and {sent.kind, kind} == {"text", "bytes"} and same_bytes(value, arrived):
             yield SAME_BYTES
+        elif (sent.kind, kind) == ("text", "bytes") and same_bytes(value, arrived):
+            yield AS_UTF_8
         else:
             yield COERCED if retyped else (sent.kind, "another value")
 

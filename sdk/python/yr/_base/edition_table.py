@@ -47,6 +47,8 @@ class Rule:
     THREAD_CIRCLES = "thread-circles"
     SECOND_INIT = "second-init"
     CRON_PERIOD = "cron-period"
+    CPP_MEMBERS = "cpp-members"
+    JAVA_COERCIONS = "java-coercions"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -240,5 +242,15 @@ CHANGES = {
         "0.6",
         "a schedule with `@every` and less than a second, such as `0s`, runs every second",
         "a period of less than a second is refused",
+    ),
+    Rule.CPP_MEMBERS: (
+        "0.6",
+        "C++ drops the last members of a value if its class with `YR_STATE` has fewer",
+        "such a value is an error",
+    ),
+    Rule.JAVA_COERCIONS: (
+        "0.6",
+        "Java converts between text, numbers, booleans and `null`, such as empty text to 0",
+        "a value of another type is an error",
     ),
 }

@@ -46,7 +46,8 @@ __attribute__((weak)) void CheckFloats(const msgpack::object &value);
 template <typename T, int Depth = 6, typename = void>
 struct HoldsFloats : std::is_same<T, float> {};
 template <typename T, int Depth>
-struct HoldsFloats<T, Depth, typename std::enable_if<(Depth > 0), decltype(void(sizeof(typename T::value_type *)))>::type>
+struct HoldsFloats<T, Depth,
+                   typename std::enable_if<(Depth > 0), decltype(void(sizeof(typename T::value_type *)))>::type>
     : HoldsFloats<typename T::value_type, Depth - 1> {};
 template <typename Key, typename Mapped, int Depth>
 struct HoldsFloats<std::pair<const Key, Mapped>, Depth, void> : HoldsFloats<Mapped, Depth> {};

@@ -41,6 +41,8 @@ public final class EditionRules {
   public static final String THREAD_CIRCLES = "thread-circles";
   public static final String SECOND_INIT = "second-init";
   public static final String CRON_PERIOD = "cron-period";
+  public static final String CPP_MEMBERS = "cpp-members";
+  public static final String JAVA_COERCIONS = "java-coercions";
 
   private EditionRules() {}
 }

@@ -12,19 +12,68 @@ import com.fasterxml.jackson.databind.deser.std.StringDeserializer;
 import com.fasterxml.jackson.databind.module.SimpleModule;
 import com.fasterxml.jackson.databind.type.LogicalType;
 import java.io.IOException;
+import java.lang.reflect.Type;
 import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.util.Arrays;
+import java.util.function.Supplier;
 import org.yuanrong.jni.Core;
 import org.yuanrong.jni.EditionRules;
 import org.yuanrong.runtime.Session;
 
-/** The rule java-coercions: Jackson's conversions between text, numbers, booleans and null. */
+/**
+ * Reads values under the rule java-coercions, which refuses Jackson's conversions between text,
+ * numbers, booleans and null.
+ */
 final class Coercions {
-  private Coercions() {}
+  /** Refuses the conversions. It also writes. */
+  final ObjectMapper strict;
 
-  /** Makes a mapper refuse them. Text still becomes a big number, which has no other exact form. */
-  static ObjectMapper refusedBy(ObjectMapper mapper) {
+  private final Supplier<ObjectMapper> newMapper;
+  private ObjectMapper converting; // made only for a program that needs a conversion
+
+  /** Opens the same input for each mapper. */
+  interface Input {
+    JsonParser open(ObjectMapper mapper) throws IOException;
+  }
+
+  Coercions(Supplier<ObjectMapper> newMapper) {
+    this.newMapper = newMapper;
+    strict = refusing(newMapper.get());
+  }
+
+  <T> T read(Input input, Type type) throws IOException {
+    try {
+      return read(strict, input, type);
+    } catch (JsonMappingException refusal) {
+      Session session = Session.find();
+      if (session != null && session.engine().editionHas(EditionRules.JAVA_COERCIONS)) {
+        throw refusal;
+      }
+      T value = read(converting(), input, type);
+      if (session != null) {
+        String what = "a value of another type was converted" + Decoder.fieldOf(refusal);
+        Core.editionNotice(session.handle(), EditionRules.JAVA_COERCIONS, what);
+      }
+      return value;
+    }
+  }
+
+  private static <T> T read(ObjectMapper mapper, Input input, Type type) throws IOException {
+    try (JsonParser parser = new ExactNumbers(input.open(mapper))) {
+      return mapper.readValue(parser, mapper.constructType(type));
+    }
+  }
+
+  private synchronized ObjectMapper converting() {
+    if (converting == null) {
+      converting = newMapper.get();
+    }
+    return converting;
+  }
+
+  /** Text still becomes a big number, which has no other exact form. */
+  private static ObjectMapper refusing(ObjectMapper mapper) {
     for (LogicalType type :
         Arrays.asList(LogicalType.Integer, LogicalType.Float, LogicalType.Boolean)) {
       mapper
@@ -44,21 +93,6 @@ final class Coercions {
     return mapper
         .enable(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES)
         .registerModule(new SimpleModule("OnlyText").addDeserializer(String.class, new OnlyText()));
-  }
-
-  /** Returns whether this thread's program has an edition that converts. */
-  static boolean areAllowed() {
-    Session session = Session.find();
-    return session == null || !session.engine().editionHas(EditionRules.JAVA_COERCIONS);
-  }
-
-  /** Warns, once in a process, that a value was converted. */
-  static void notice(JsonMappingException refusal) {
-    Session session = Session.find();
-    if (session != null) {
-      String what = "a value of another type was converted" + Decoder.fieldOf(refusal);
-      Core.editionNotice(session.handle(), EditionRules.JAVA_COERCIONS, what);
-    }
   }
 
   private static final class OnlyText extends StringDeserializer {

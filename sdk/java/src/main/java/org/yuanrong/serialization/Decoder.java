@@ -230,7 +230,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
   }
 
   /** Returns words for the field in which reading has failed, or none. */
-  static String fieldOf(IOException failure) {
+  static String fieldOf(Exception failure) {
     StringJoiner path = new StringJoiner(".", " (in the field ", ")").setEmptyValue("");
     if (failure instanceof JsonMappingException) {
       for (JsonMappingException.Reference step : ((JsonMappingException) failure).getPath()) {

@@ -5,9 +5,7 @@ import com.fasterxml.jackson.core.JsonParser;
 import com.fasterxml.jackson.core.util.JsonParserDelegate;
 import java.io.IOException;
 
-/**
- * Refuses a number that its type cannot hold. The MessagePack parser would cut it silently.
- */
+/** Refuses a number that its type cannot hold. The MessagePack parser would cut it silently. */
 final class ExactNumbers extends JsonParserDelegate {
   ExactNumbers(JsonParser parser) {
     super(parser);
@@ -41,8 +39,9 @@ final class ExactNumbers extends JsonParserDelegate {
 
   @Override
   public float getFloatValue() throws IOException {
+    double wide = getDoubleValue(); // first, or the JSON parser would derive it from the float
     float n = super.getFloatValue();
-    require(!Float.isInfinite(n) || Double.isInfinite(getDoubleValue()));
+    require(!Float.isInfinite(n) || Double.isInfinite(wide));
     return n;
   }
 

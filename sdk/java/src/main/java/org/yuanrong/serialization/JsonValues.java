@@ -34,7 +34,8 @@ import org.yuanrong.runtime.Errors;
  * programs.
  */
 public final class JsonValues {
-  private static final ObjectMapper MAPPER = newMapper();
+  private static final Coercions READER = new Coercions(JsonValues::newMapper);
+  private static final ObjectMapper MAPPER = READER.strict;
 
   private JsonValues() {}
 
@@ -54,12 +55,16 @@ public final class JsonValues {
   /** Reads JSON as a type, or throws 4003. */
   public static <T> T read(String json, Type type) throws YRException {
     try {
-      return MAPPER.readValue(json.isEmpty() ? "null" : json, MAPPER.constructType(type));
+      return READER.read(mapper -> mapper.createParser(json.isEmpty() ? "null" : json), type);
     } catch (IOException | RuntimeException e) {
       throw new YRException(
           ErrorCode.ERR_DESERIALIZATION_FAILED,
           ModuleCode.RUNTIME,
-          "the result is no " + type.getTypeName() + ": " + Errors.shorten(e.getMessage()),
+          "the result is no "
+              + type.getTypeName()
+              + ": "
+              + Errors.shorten(e.getMessage())
+              + Decoder.fieldOf(e),
           e);
     }
   }

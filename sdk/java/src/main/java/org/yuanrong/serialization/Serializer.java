@@ -2,9 +2,7 @@ package org.yuanrong.serialization;
 
 import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import com.fasterxml.jackson.annotation.PropertyAccessor;
-import com.fasterxml.jackson.core.JsonParser;
 import com.fasterxml.jackson.core.JsonProcessingException;
-import com.fasterxml.jackson.databind.JsonMappingException;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.module.SimpleModule;
 import java.io.IOException;
@@ -34,12 +32,8 @@ public class Serializer {
   /** The MessagePack extension of a reference. */
   static final byte REFERENCE = 1;
 
-  private static final ObjectMapper MAPPER = Coercions.refusedBy(newMapper());
-
-  /** Is loaded only by a program that needs a conversion. */
-  private static final class Coercing {
-    static final ObjectMapper MAPPER = newMapper();
-  }
+  private static final Coercions READER = new Coercions(Serializer::newMapper);
+  private static final ObjectMapper MAPPER = READER.strict;
 
   public static byte[] serialize(Object value) throws JsonProcessingException {
     CONTAINED_OBJECT_IDS.get().clear();
@@ -57,21 +51,7 @@ public class Serializer {
 
   static Object read(byte[] bytes, int offset, int size, Type type) throws IOException {
     try {
-      return read(MAPPER, bytes, offset, size, type);
-    } catch (JsonMappingException refusal) {
-      if (!Coercions.areAllowed()) {
-        throw refusal;
-      }
-      Object value = read(Coercing.MAPPER, bytes, offset, size, type);
-      Coercions.notice(refusal);
-      return value;
-    }
-  }
-
-  private static Object read(ObjectMapper mapper, byte[] bytes, int offset, int size, Type type)
-      throws IOException {
-    try (JsonParser parser = new ExactNumbers(mapper.createParser(bytes, offset, size))) {
-      return mapper.readValue(parser, mapper.constructType(type));
+      return READER.read(mapper -> mapper.createParser(bytes, offset, size), type);
     } catch (RuntimeException e) { // how the MessagePack parser reports bad input
       throw new IOException(e.toString(), e);
     }
