@@ -71,4 +71,4 @@ def test_each_row_of_the_table_happens(trips: TripsOfSeed) -> None:
 def test_edition_0_5_converts_what_the_newest_edition_refuses(tmp_path: Path) -> None:
     found = {(row, receiver) for row, _, receiver in faults(Run(FIXED_SEED, tmp_path).trips())}
     assert {(verdict.DROPPED, "cpp"), (verdict.COERCED, "java")} <= found
-    assert not [receiver for row, receiver in found if row == verdict.INFINITE]
+    assert not found & {(verdict.INFINITE, "cpp"), (verdict.INFINITE, "java")}  # in Go, the rule go-fields decides
