@@ -22,7 +22,6 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
-	"yr/agent/access"
 	"yr/agent/data"
 	"yr/agent/devices"
 	"yr/agent/fetch"
@@ -36,6 +35,7 @@ import (
 	"yr/agent/session"
 	"yr/agent/workers"
 	"yr/master/client"
+	"yr/pkg/access"
 	"yr/pkg/descriptors"
 	"yr/pkg/durable"
 	"yr/pkg/edition"

@@ -7,8 +7,8 @@ import (
 	"context"
 	"net"
 
-	"yr/agent/access"
 	"yr/agent/session"
+	"yr/pkg/access"
 	"yr/pkg/tokens"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"

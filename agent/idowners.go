@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"yr/agent/access"
+	"yr/pkg/access"
 	"yr/pkg/peer"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"

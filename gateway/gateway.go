@@ -25,7 +25,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"yr/agent/access"
 	"yr/gateway/api"
 	applicationsapi "yr/gateway/applications"
 	"yr/gateway/fanout"
@@ -40,6 +39,7 @@ import (
 	"yr/gateway/scheduler"
 	"yr/gateway/spawn"
 	tenantsapi "yr/gateway/tenants"
+	"yr/pkg/access"
 	"yr/pkg/audit"
 	"yr/pkg/backupset"
 	"yr/pkg/config"

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"yr/agent/access"
 	"yr/gateway/frontend"
 	"yr/gateway/httpapi"
+	"yr/pkg/access"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )

@@ -9,8 +9,8 @@ import (
 	"errors"
 	"time"
 
-	"yr/agent/access"
 	"yr/agent/calls"
+	"yr/pkg/access"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"

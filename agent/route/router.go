@@ -13,7 +13,6 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/protobuf/proto"
 
-	"yr/agent/access"
 	"yr/agent/calls"
 	"yr/agent/capacity"
 	"yr/agent/data"
@@ -25,6 +24,7 @@ import (
 	"yr/agent/objects"
 	"yr/agent/peers"
 	"yr/agent/workers"
+	"yr/pkg/access"
 	"yr/pkg/durable"
 	"yr/pkg/edition"
 	"yr/pkg/quota"

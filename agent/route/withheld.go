@@ -6,9 +6,9 @@ package route
 import (
 	"context"
 
-	"yr/agent/access"
 	"yr/agent/calls"
 	"yr/agent/instances"
+	"yr/pkg/access"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
