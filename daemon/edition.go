@@ -163,7 +163,8 @@ func (c *clusterEdition) meet(rule edition.Rule) {
 // hasOldDefault reports whether the node does something that it would not do in a new cluster of the newest edition.
 func (c *clusterEdition) hasOldDefault(rule edition.Rule) bool {
 	switch rule {
-	case edition.TenantIdentity, edition.TenantFiles, edition.TenantHosts, edition.TenantShares, edition.TenantDisk:
+	case edition.TenantIdentity, edition.TenantFiles, edition.TenantHosts, edition.TenantShares, edition.TenantDisk,
+		edition.TenantUserIds:
 		_, met := c.met.Load(rule) // these do not concern a cluster without tenants
 		return met && !c.Current().Has(rule)
 	}

@@ -347,7 +347,8 @@ func (t *Table) PeerLost(loss *peers.Loss) {
 	}
 	lose := func(id yr.ID) {
 		t.lose(id, yr.E("get "+id.String(), yr.Communication,
-			"object %s is lost: %s; results of functions with retries would be made again", id, yr.Reason(loss.Cause)))
+			"object %s is lost: %s; results of functions with retry_times, or RetryTimes in Go, would be made again",
+			id, yr.Reason(loss.Cause)))
 	}
 	t.references.NodeLost(loss.Peer, lose)
 	for _, id := range t.filter(func(o *Object) bool { return sourceNode(o) == loss.Peer.Node && !t.references.Has(o.ID) }) {

@@ -27,7 +27,7 @@ func (c Caller) MayName(named yr.Tenant) error {
 		return refuse("the token is for tenant %s, not for %.140q; leave the tenant out, or use a token of that tenant",
 			c.Tenant, named)
 	}
-	return refuse("this worker or program is bound to tenant %s, not to %.140q; leave the tenant out", c.Tenant, named)
+	return refuse("this worker is bound to tenant %s, not to %.140q; leave the tenant out", c.Tenant, named)
 }
 
 // MayManage refuses the URN of another tenant's function, whose environment may hold secrets.
@@ -42,6 +42,9 @@ func (c Caller) MayRun(urn string) error {
 	u, err := yr.ParseURN(urn)
 	if err != nil || u.Tenant == yr.DefaultTenant && strings.HasPrefix(u.Name, "0-defaultservice-") {
 		return err
+	}
+	if !c.IsToken && u.Tenant != c.Tenant {
+		return refuse("it is bound to tenant %s, and the function belongs to tenant %s", c.Tenant, u.Tenant)
 	}
 	return c.MayManage(u)
 }
@@ -90,6 +93,8 @@ func (a answer) decide(id string, kind Kind, tenant yr.Tenant) error {
 	switch {
 	case a.verdict == own:
 		return nil
+	case a.verdict == foreign && kind == Work:
+		return refuse("the token is for tenant %s, and %.80q is not its own; use a token of the right tenant", tenant, id)
 	case a.verdict == foreign:
 		return refuse("%.80s does not belong to tenant %s; use a token of the tenant that has made it", id, tenant)
 	case a.verdict == undecided:

@@ -122,7 +122,7 @@ def test_a_containers_socket_is_bound(nodes: list[Node]) -> None:
     resumed = {"role": 2, "worker_id": own, "prefix": welcome["prefix"], "resume_token": welcome["resume_token"]}
     hellos: dict[str, dict[str, Any]] = {
         "bound to tenant shop": {"role": 3, "tenant": "bank"},
-        'not to "bank"': {"role": 1, "function": "sn:cn:yrk:bank:function:0-a-b:$latest"},
+        "belongs to tenant bank": {"role": 1, "function": "sn:cn:yrk:bank:function:0-a-b:$latest"},
         "is for worker": {"role": 2, "worker_id": b"x" * 20},
         "not the one": {**resumed, "worker": {"assignment": welcome["assignment"].replace(b"shop", b"bank")}},
     }

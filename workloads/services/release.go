@@ -44,7 +44,9 @@ func digest(s pool.Spec) string {
 }
 
 // withoutNewerFields keeps digests equal to those of 0.5.0, so that both versions adopt each other's instances.
-var withoutNewerFields = strings.NewReplacer(" ServesOthers:false IgnoresCordon:false", "", " Loan:{Node: IsGuess:false}", "")
+var withoutNewerFields = strings.NewReplacer(
+	" ServesOthers:false IgnoresCordon:false", "", " Loan:{Node: IsGuess:false}", "", " Upgrade:false", "",
+)
 
 func (rev *revision) publish(ctx context.Context, h *host, spec pool.Spec, revision string) error {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)

@@ -34,10 +34,6 @@ type InvokeOptions struct {
 	ResourceGroupBundle int           // its number, from 1; 0: any
 	CustomExtensions    map[string]string
 
-	// Grace is how long a canceled function may take to return, by default 5 s. For an instance it is the time of its
-	// shutdown hook, by default the node's.
-	Grace time.Duration
-
 	// Of functions.
 
 	RetryTimes   int // extra attempts of a call whose worker died, or that raised
@@ -55,6 +51,10 @@ type InvokeOptions struct {
 	Unordered         bool          // calls of one client need not run in the order in which they were made
 	Async             bool          // the class has coroutine methods
 	IdleTimeout       time.Duration // after which it ends when nobody calls it; 0: never
+
+	// Grace is how long a canceled function may take to return, by default 5 s. For an instance it is the time of its
+	// shutdown hook, by default the node's.
+	Grace time.Duration
 
 	// Of the instances that a daemon makes for services, tasks, actors and jobs.
 
