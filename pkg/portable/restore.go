@@ -62,7 +62,7 @@ func (d *decoder) restoreInterface(v reflect.Value, t token, depth int) error {
 	} else if reason, found := d.take(noteUnexported); found {
 		return unreadable("%s", reason)
 	}
-	if t.kind == isMap { // an any gets none of the hidden fields
+	if t.kind == isMap && !hasCodec { // an any gets none of the hidden fields
 		if _, found := d.take(noteHidden); found {
 			d.converted()
 		}

@@ -17,6 +17,7 @@ from values import verdict
 from values.trips import Run, Trip
 
 FAILED_SEEDS = ROOT / "test" / "failed-seeds.txt"
+SEEDED_TEST = "test_generated_values_arrive_as_the_manual_says"  # its name in that file
 FIXED_SEED = 1
 
 TripsOfSeed = Callable[[int], list[Trip]]
@@ -24,7 +25,7 @@ TripsOfSeed = Callable[[int], list[Trip]]
 
 def usual_seeds() -> list[int]:
     lines = [line.split() for line in FAILED_SEEDS.read_text().splitlines()]
-    return [FIXED_SEED, *(int(words[1]) for words in lines if words[:1] == ["test_values"])]
+    return [FIXED_SEED, *(int(words[1]) for words in lines if words[:1] == [SEEDED_TEST])]
 
 
 def chosen_seeds() -> list[int]:
@@ -56,7 +57,7 @@ def test_generated_values_arrive_as_the_manual_says(trips: TripsOfSeed, seed: in
     ]
     if unknown and seed not in usual_seeds():
         with FAILED_SEEDS.open("a") as file:
-            print("test_values", seed, file=file)
+            print(SEEDED_TEST, seed, file=file)
     assert not unknown, f"`make soak-values SEED={seed}` repeats this:\n\n" + "\n\n".join(unknown)
 
 

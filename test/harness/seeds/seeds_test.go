@@ -47,11 +47,11 @@ func TestANewSeedThatFailsJoinsTheFixedOnes(t *testing.T) {
 func TestEveryFailedSeedHasItsTest(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root(t), file))
 	require.NoError(t, err)
-	search := exec.Command("grep", "-rh", "--include=*_test.go", "^func Test", "agent", "pkg", "test")
+	search := exec.Command("grep", "-rh", "--include=*_test.go", "--include=test_*.py", "-E", "^(func Test|def test_)", "agent", "pkg", "test")
 	search.Dir = root(t)
 	tests, err := search.Output()
 	require.NoError(t, err)
 	for _, name := range regexp.MustCompile(`(?m)^\w+`).FindAllString(string(text), -1) {
-		require.True(t, strings.Contains(string(tests), "func "+name+"("), "there is no test %s", name)
+		require.True(t, strings.Contains(string(tests), " "+name+"("), "there is no test %s", name)
 	}
 }
