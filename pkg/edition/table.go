@@ -279,7 +279,7 @@ var table = []Change{
 	},
 	{
 		Rule: GoDurations, Scope: Program, Since: "0.6", Option: "an `int64`, a pointer",
-		Old: "for tasks and actors, a `time.Duration` is a number of nanoseconds, 2.0 is an `int`, and a nil slice or map is `None`",
+		Old: "for tasks and actors, a `time.Duration` is nanoseconds, 2.0 an `int`, and a nil slice or map `None`",
 		New: "a `time.Duration` is a `timedelta`, 2.0 a `float`, and a nil slice or map is empty",
 	},
 	{

@@ -107,7 +107,7 @@ constexpr Rule kGoValues{"go-values", "0.6",
     "from Go to Go, a nil slice or map arrives empty, a time in UTC, and a value in an `any` as plain data",
     "from Go to Go, a value arrives equal"};
 constexpr Rule kGoDurations{"go-durations", "0.6",
-    "for tasks and actors, a `time.Duration` is a number of nanoseconds, 2.0 is an `int`, and a nil slice or map is `None`",
+    "for tasks and actors, a `time.Duration` is nanoseconds, 2.0 an `int`, and a nil slice or map `None`",
     "a `time.Duration` is a `timedelta`, 2.0 a `float`, and a nil slice or map is empty"};
 constexpr Rule kGoErrors{"go-errors", "0.6",
     "`errors.Is` compares type and text where it cannot recognize the error of a Go function",

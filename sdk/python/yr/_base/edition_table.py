@@ -210,7 +210,7 @@ CHANGES = {
     ),
     Rule.GO_DURATIONS: (
         "0.6",
-        "for tasks and actors, a `time.Duration` is a number of nanoseconds, 2.0 is an `int`, and a nil slice or map is `None`",
+        "for tasks and actors, a `time.Duration` is nanoseconds, 2.0 an `int`, and a nil slice or map `None`",
         "a `time.Duration` is a `timedelta`, 2.0 a `float`, and a nil slice or map is empty",
     ),
     Rule.GO_ERRORS: (
