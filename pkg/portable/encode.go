@@ -104,12 +104,13 @@ const maxPath = 8
 
 var errTooDeep = refused("a value is nested more than %d deep", MaxDepth)
 
-var timeType = reflect.TypeFor[time.Time]()
+var timeType, timePointerType = reflect.TypeFor[time.Time](), reflect.TypeFor[*time.Time]()
 
 // reflected writes a value in the form that its type has.
 func (e *encoder) reflected(v reflect.Value, depth int) error {
 	t := v.Type()
-	if t == predeclared[t.Kind()] || t == timeType {
+	isTime := t == timeType || t == timePointerType && e.Mode == Exact // yr 0.5 wrote such a pointer as text
+	if t == predeclared[t.Kind()] || isTime {
 		return e.structure(v, depth)
 	}
 	if depth > MaxDepth {
