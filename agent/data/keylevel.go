@@ -96,6 +96,7 @@ func (b secondLevel[W]) Save(key []byte, v *keys.Record, done func(error)) {
 				release()
 			}
 			done(err)
+			d.tickBy(d.now.Add(keys.ConfirmDelay))
 		})
 	})
 }
@@ -162,7 +163,10 @@ func (b secondLevel[W]) Delete(key []byte, upTo uint64, done func()) {
 	k := secondKey(key)
 	b.workIn(b.deleting, func(ctx context.Context) {
 		if b.retryUntilDone(ctx, func() error { return b.level.Delete(ctx, k, upTo) }) {
-			b.d.withLock(done)
+			b.d.withLock(func() {
+				done()
+				b.d.tickBy(b.d.now.Add(keys.ConfirmDelay))
+			})
 		}
 	})
 }

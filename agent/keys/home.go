@@ -292,7 +292,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		return n.move(a, slot, i, said)
 	case askSaved:
 		n.resume(slot, i.Key)
-		return n.markSaved(slot, i)
+		return n.markSaved(slot, i, false)
 	case askStat:
 		return n.stat(slot, i, said)
 	}

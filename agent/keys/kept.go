@@ -19,6 +19,9 @@ func (rs *records) keep(i *wire.KeyItem, version uint64, ask *wire.HomeAsk) {
 	if rs.slots[at].role != roleNone {
 		return // the record says it
 	}
+	if rs.slots[at].born != 0 {
+		return // this node is only out of the slot map for a while, and its records may be the slot's last copy
+	}
 	r := Record{
 		Version: version, Object: i.Object, Size: i.Size, Extra: i.Nested,
 		Mode: ask.Mode, Consistency: ask.Consistency, Flags: ask.Flags & (sealed | onDisk),

@@ -222,6 +222,32 @@ func TestAnOfflineSlotFailsQuicklyAndReturnsWithEitherHolder(t *testing.T) {
 	}
 }
 
+func TestAWriteThatWasGivenUpDoesNotReplaceTheOnlyCopyOfItsKey(t *testing.T) {
+	for cutAfter := time.Second; cutAfter <= 6*time.Second; cutAfter += time.Second {
+		w := withDefaultTimeouts(t, 1, 3)
+		holders := w.holdersOf("key")
+		home, writer := holders[0], holders[1]
+		w.write(writer, "key", "value", yr.PRAM)
+		w.run(time.Second)
+		home.pause(time.Hour)
+		var outcome error
+		large := keys.Write{Key: []byte("key"), Binding: keys.Binding{Object: writer.tag.NewID(), Size: 5000}}
+		writer.Set(&keys.Set{Writes: []keys.Write{large}}, func(_ []keys.Outcome, err error) { outcome = err })
+		w.run(cutAfter)
+		w.partition([]*member{writer}, 40*time.Second)
+		w.run(time.Minute)
+
+		var found keys.Found
+		writer.Get(&keys.Get{Keys: list("key")}, func(f []keys.Found) { found = f[0] })
+		w.run(time.Second)
+		require.NotZero(t, found.Version, "no home has made this record; the cut came after %v", cutAfter)
+		if found.Object.IsZero() {
+			require.Error(t, outcome)
+			require.Equal(t, "value", w.read(writer, "key"))
+		}
+	}
+}
+
 func TestARestartedDaemonKeepsItsSlotsAndTheirReferences(t *testing.T) {
 	w := withDefaultTimeouts(t, 1, 3)
 	home, other, homes := w.homeOf("key"), w.others("key")[0], w.leader.slots.Home

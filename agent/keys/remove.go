@@ -76,8 +76,7 @@ func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
 	case !ok || r.Expires != tombstoneExpiry:
 	case r.Version <= d.upTo && n.slots[slot].open && n.mayServe(&n.slots[slot]):
 		n.records.table.Delete(slot, key)
-		n.replicas.tell(slot, copyDelete, key, nil)
-		n.replicas.promise.forget() // a replica that misses this has the tombstone
+		n.replicas.confirmLater(slot, key, 0)
 	default:
 		n.home.timers.arm(slot, key, n.wall)
 	}

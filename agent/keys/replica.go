@@ -82,6 +82,8 @@ type replicator struct {
 	synced  []yr.Slot    // their replicas have everything, and the leader is to know
 	once    once
 	origins map[yr.ID]yr.ID // by object: the former object with the same bytes
+
+	confirmations []confirmation // not sent yet
 }
 
 // promises is what the answer to the present request has to wait for.

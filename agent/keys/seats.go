@@ -209,6 +209,7 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 	} else if m.Version <= t.version() {
 		return
 	}
+	n.replicas.sendConfirmations() // before any slot is handed over
 	n.countLostSlots(m)
 	if t.slots != nil && hasAcceptedLoss(t.slots, m) {
 		n.searches.changed = m.Version // the audit removes the marks of lost values

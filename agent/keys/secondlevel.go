@@ -201,8 +201,8 @@ func (as *asking) tellSaved(key []byte, r *Record, conditional bool, then func(y
 	as.pose(q)
 }
 
-// markSaved notes at home that the second level has a version of a key.
-func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
+// markSaved notes at home that the second level has a version of a key, and tells the replica now or later.
+func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem, later bool) yr.Code {
 	key, version := i.Key, i.Number
 	old, ok := n.lookup(at, key)
 	switch {
@@ -231,6 +231,10 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	r.Flags |= saved
 	if err := n.records.put(at, key, &r); err != nil {
 		return yr.OK // it is saved all the same, and is saved again for the next reader
+	}
+	if later {
+		n.replicas.confirmLater(at, key, version)
+		return yr.OK
 	}
 	response := n.replicas.promise
 	n.replicas.promise = promises{}

@@ -261,7 +261,7 @@ func (n *Node) saveUpdate(a *asked, at yr.Slot, key, response []byte) {
 		isCurrent := s.open && n.mayServe(s) && latest.Version == r.Version && latest.Object.IsZero()
 		if err == nil && isCurrent {
 			said.Record, said.Nested = false, nil
-			_ = n.markSaved(at, &wire.KeyItem{Key: key, Number: r.Version}) // it refuses only other versions
+			_ = n.markSaved(at, &wire.KeyItem{Key: key, Number: r.Version}, true) // it refuses only other versions
 			n.replicas.promise.forget()
 			n.resume(at, key)
 		} else if err == nil { // the key may have been deleted, and the receiver may be gone

@@ -17,6 +17,8 @@ const (
 	batches    = 3         // on their way at a time
 	batchMost  = 256       // changes of one: four operations each, of durable.MaxTxn
 	batchBytes = 768 << 10 // of one with several changes, of durable.MaxTxnBytes
+	// manyChanges justify a further transaction beside a running one. Fewer small ones are sent when that has ended.
+	manyChanges = 16
 )
 
 // change replaces the records of one key.
@@ -53,7 +55,8 @@ func (r *records) change(ctx context.Context, k Key, size uint64, next func(late
 	b := &r.batcher
 	b.mu.Lock()
 	b.waiting = append(b.waiting, c)
-	if b.senders < batches {
+	isWorthSending := b.senders == 0 || len(b.waiting) >= manyChanges || size > withHead
+	if isWorthSending && b.senders < batches {
 		b.senders++
 		b.running.Go(r.send)
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -73,4 +74,26 @@ func TestWritesThatWaitGoTogether(t *testing.T) {
 	for i := range 300 {
 		reads(t, other, key(fmt.Sprint(i)), 9, strings.Repeat("v", 1000*(i%20)))
 	}
+}
+func TestAFewSmallWritesWaitForTheRunningTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory := engine.NewMemory()
+		require.NoError(t, memory.Open(t.Context()))
+		defer func() { require.NoError(t, memory.Close(context.Background())) }()
+		store := &slow{Store: memory, gate: make(chan struct{})}
+		l := newRecords(store, nil)
+		var wg sync.WaitGroup
+		for i := range 1 + manyChanges {
+			wg.Go(func() { put(t, l, key(fmt.Sprint(i)), 1, "v") })
+			synctest.Wait()
+			if i < manyChanges {
+				require.EqualValues(t, 1, store.taken.Load(), "changes that are on their way")
+			}
+		}
+		require.EqualValues(t, 1+manyChanges, store.taken.Load(), "many changes do not wait")
+		close(store.gate)
+		wg.Wait()
+		require.NoError(t, l.Close(t.Context()))
+		require.Equal(t, 2, store.sent)
+	})
 }
