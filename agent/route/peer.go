@@ -71,7 +71,7 @@ func (s *Session) handlePeer(f *frame) error {
 		return s.fromRemoteWorker(f)
 	}
 	switch f.Type {
-	case wire.CallType, wire.Taken, wire.Release, wire.Get, wire.Ping, wire.Pong, wire.Bind, wire.Kill, wire.Lookup, wire.Cancel, wire.GroupAsk:
+	case wire.CallType, wire.Taken, wire.Release, wire.Get, wire.Ping, wire.Bind, wire.Kill, wire.Lookup, wire.Cancel, wire.GroupAsk:
 		return s.handle(f)
 	case wire.ResultType:
 		if f.isItem() {
@@ -97,6 +97,8 @@ func (s *Session) handlePeer(f *frame) error {
 		}
 	case wire.Done, wire.Found, wire.GroupAnswer, wire.HandedOver:
 		p.HandleResponse(f.Header, f.body)
+	case wire.Pong:
+		r.workers.HandlePong(p, f.Corr)
 	case wire.Reunited:
 		r.peers.HandleResynced(p)
 	default:

@@ -333,6 +333,14 @@ func (t *Table) Resync(peer *peers.Peer, suspended, recovered bool) {
 			p.reportKept()
 		}
 	}
+	for number, p := range s.ended {
+		if p.w.Job.Ended() {
+			delete(s.ended, number)
+		} else if suspended { // the peer's previous daemon may not have read the last results and the exit
+			p.reportKept()
+			p.reportEnded()
+		}
+	}
 	for _, p := range s.remote.All() {
 		if suspended && !p.up { // otherwise the new daemon has reported it
 			peer.Send(wire.Wanted, 0, &wirepb.WantedWorker{Number: p.number, WorkerId: p.w.ID[:]})

@@ -30,6 +30,7 @@ type relayedProcess struct {
 	sent     calls.Replay
 	finished []yr.ID                       // the last calls, of which sent may have dropped the results
 	awaited  map[*objects.Object]time.Time // arguments that are being fetched, and since when
+	gone     *wirepb.Gone                  // the report of its exit, or nil
 
 	claimed     bool // the peer knows that the worker is connected
 	constructed bool
@@ -336,6 +337,7 @@ func (p *relayedProcess) WorkerExited(w *Worker, e Exit) {
 	if !e.known { // without a progress page, it is still certain that later calls never reached the process
 		e.started = p.relay.Last()
 	}
+	wasIdle := w.idle()
 	p.relay.End()
 	if p.peer == nil {
 		return
@@ -346,10 +348,28 @@ func (p *relayedProcess) WorkerExited(w *Worker, e Exit) {
 			"worker %s ended before it could connect: %s; see %s/runtime-%s.err on node %s", w.ID, e.Text, t.opt.LogDir, w.ID, t.loop.Node))
 		return
 	}
-	p.notify(wire.Gone, &wirepb.Gone{
+	p.gone = &wirepb.Gone{
 		Number: p.number, Text: e.Text + " (node " + string(t.loop.Node) + ")", Started: e.started, Known: true,
 		Code: int32(e.Code), Detail: uint32(e.Detail), Moves: e.Evacuated,
-	})
+	}
+	if wasIdle && p.claimed && !p.dismissed {
+		t.shared.Of(p.peer).ended[p.number] = p
+		t.opt.Objects.AfterBorrows(p.reportEnded)
+		return
+	}
+	p.notify(wire.Gone, p.gone)
+}
+
+// reportEnded reports the exit of an idle pool worker, and asks the peer to confirm it. Until then the worker may be in
+// the peer's Log, and a crash of the peer's daemon would leave its job's calls in doubt.
+func (p *relayedProcess) reportEnded() {
+	p.peer.Send(wire.Gone, 0, p.gone)
+	p.peer.SendEmpty(wire.Ping, uint64(p.number))
+}
+
+// HandlePong takes a peer's confirmation that it has read the exit of the worker whose number is corr.
+func (t *Table) HandlePong(peer *peers.Peer, corr uint64) {
+	delete(t.shared.Of(peer).ended, uint32(corr)) //nolint:gosec // see reportEnded
 }
 
 // relayHost implements remote.Process.

@@ -36,3 +36,25 @@ func TestAWorkerThatBlocksBeforeItsRestartedOwnerKnowsItIsAnswered(t *testing.T)
 	})
 	require.Len(t, process.Conn.Take(wire.Yielded), 1)
 }
+
+func TestAnEndedWorkerIsReportedToARestartedOwnerUntilItsExitIsConfirmed(t *testing.T) {
+	n := ownertest.New(t)
+	owner, process, id := n.Peer(), n.Process(), yr.NewID()
+	n.Do(func() {
+		require.NoError(t, n.Workers.HandleStart(owner, &wirepb.Hire{Number: 7, WorkerId: id[:], Job: n.Job.Info()}))
+		n.Workers.Get(id).Connect(process.Client, nil)
+		n.Workers.Get(id).Disconnect(process.Client)
+		n.Workers.Exited(launch.Exit{Worker: id})
+	})
+	pings := n.Link.Take(wire.Ping)
+	require.Len(t, pings, 1)
+
+	n.Do(func() { n.Workers.Resync(owner, true, false) })
+	require.Len(t, n.Link.Take(wire.Kept, wire.Gone, wire.Ping), 3)
+
+	n.Do(func() {
+		n.Workers.HandlePong(owner, pings[0].Corr)
+		n.Workers.Resync(owner, true, false)
+	})
+	require.Empty(t, n.Link.Take(wire.Kept, wire.Gone))
+}

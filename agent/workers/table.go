@@ -109,6 +109,7 @@ type Table struct {
 type shared struct {
 	remote  remote.Workers[*remoteProcess]
 	relayed map[uint32]*relayedProcess
+	ended   map[uint32]*relayedProcess // idle pool workers whose exit the peer has not confirmed
 	drain   handover
 }
 
@@ -117,7 +118,9 @@ func New(l *loop.Loop, opt Options) *Table {
 	t := &Table{loop: l, opt: opt, workers: make(map[yr.ID]*Worker), pools: make(map[poolKey]*pool), woken: make(map[*pool]bool), throttled: make(map[*pool]bool)}
 	t.requests.table, t.delayed = t, make(map[*pool]bool)
 	t.fetches = map[yr.Tenant]*relayFetches{}
-	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared { return &shared{relayed: make(map[uint32]*relayedProcess)} })
+	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared {
+		return &shared{relayed: make(map[uint32]*relayedProcess), ended: make(map[uint32]*relayedProcess)}
+	})
 	t.spread, t.families = make(map[yr.Node]int), make(map[poolKey][]*pool)
 	return t
 }
