@@ -57,8 +57,10 @@ type reign struct {
 	doubted bool   // the table may lack what the registry has
 	round   *round // collects the inputs of the next slot map
 
-	catchUpUntil time.Time     // until then a node's later cluster time is adopted
-	caughtUp     chan struct{} // closed when that has happened
+	catchUpUntil time.Time        // until then a node's later cluster time is adopted
+	caughtUp     chan struct{}    // closed when that is over early
+	mayKnowTime  map[yr.Node]bool // the other members that have sent no reading yet
+	timeSource   yr.Node          // the first node with a later time, whose next reading is final
 }
 
 // run waits for leadership and leads.

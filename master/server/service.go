@@ -86,7 +86,7 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 		if err := s.checkVersion(machine); err != nil {
 			return nil, err
 		}
-		if err := s.awaitFinalTime(ctx, r, q.GetTimeUs()); err != nil {
+		if err := s.awaitFinalTime(ctx, r, machine.ID, q.GetTimeUs()); err != nil {
 			return nil, err
 		}
 		if !r.hasSlotVersionLeft() {
@@ -189,10 +189,10 @@ func (s *Server) Report(ctx context.Context, q *masterpb.ReportRequest) (*master
 		if err != nil {
 			return nil, err
 		}
-		if err := s.awaitFinalTime(ctx, r, q.GetTimeUs()); err != nil {
+		id := yr.Node(q.GetNode())
+		if err := s.awaitFinalTime(ctx, r, id, q.GetTimeUs()); err != nil {
 			return nil, err
 		}
-		id := yr.Node(q.GetNode())
 		if err := s.readmit(ctx, r, id, q.GetIncarnation()); err != nil {
 			return nil, err
 		}

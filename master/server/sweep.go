@@ -18,7 +18,7 @@ const (
 // sweepRegistry runs as long as the reign lasts.
 func (s *Server) sweepRegistry(r *reign) {
 	defer s.tagsInUse.Store(0)
-	_ = s.awaitFinalTime(r.life, r, 0) // it fails only when the reign ends
+	_ = s.awaitFinalTime(r.life, r, "", 0) // it fails only when the reign ends
 	for swept := (time.Time{}); r.life.Err() == nil; wait(r.life, nil, sweepRetry) {
 		now := s.options.Clock.Now()
 		if now.Sub(swept) < sweepEvery {

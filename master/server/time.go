@@ -4,20 +4,23 @@ package server
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"yr/master"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"yr/pkg/cluster"
 	"yr/pkg/clustertime"
 	"yr/pkg/skew"
+	"yr/pkg/yr"
 )
 
 const (
 	// checkpointEvery bounds how far the time goes back if all machines reboot.
 	checkpointEvery = 30 * time.Second
-	// catchUpFor is how long a leader whose time may be behind waits for a node that has kept running.
-	catchUpFor = 2 * master.ReportEvery
+	// catchUpFor is how long a leader whose time may be behind waits for a node that has kept running. Such a node
+	// gives up its connection to the rebooted machine after three searches of a second, and may take one more to connect.
+	catchUpFor = 4 * time.Second
 	// timeRelease is the first release that knows the cluster time.
 	timeRelease = "0.5"
 )
@@ -41,33 +44,56 @@ func (s *Server) resumeTime(ctx context.Context, r *reign, nodes []cluster.NodeR
 	}
 	s.options.Log.Info().Time("checkpoint", time.UnixMicro(last.Micros)).
 		Msg("times to live continue from their last checkpoint, unless a node has kept running")
-	mayBeRunning := func(n cluster.NodeRecord) bool { return n.ID != s.options.Node && n.Life().IsMember() }
-	if slices.ContainsFunc(nodes, mayBeRunning) {
+	r.mayKnowTime = map[yr.Node]bool{}
+	for _, n := range nodes {
+		if n.ID != s.options.Node && n.Life().IsMember() {
+			r.mayKnowTime[n.ID] = true
+		}
+	}
+	if len(r.mayKnowTime) > 0 {
 		r.catchUpUntil = time.Now().Add(catchUpFor)
 	}
 	return nil
 }
 
+// errRepeatReading makes a client repeat its request, as after a lost response.
+var errRepeatReading = status.Error(codes.Unavailable, "the new leader needs a second reading of the cluster time")
+
 // awaitFinalTime takes a node's reading, and delays the response until the time can no longer jump ahead, which would
 // end new locks early. A node that reports a later time after that sets its own back.
-func (s *Server) awaitFinalTime(ctx context.Context, r *reign, micros int64) error {
+func (s *Server) awaitFinalTime(ctx context.Context, r *reign, node yr.Node, micros int64) error {
 	s.mu.Lock()
 	now := time.Now()
 	left := r.catchUpUntil.Sub(now)
-	if left > 0 && s.options.Clock.CatchUp(micros, now) {
-		r.catchUpUntil = time.Time{}
-		close(r.caughtUp)
-	}
+	mustRepeat := left > 0 && r.takeReading(node, s.options.Clock.CatchUp(micros, now))
 	s.mu.Unlock()
+	if mustRepeat {
+		return errRepeatReading
+	}
 	if left > 0 {
 		wait(ctx, r.caughtUp, left)
 	}
 	return ctx.Err()
 }
 
+// takeReading ends the wait for the final time when a node that was ahead has sent a second reading, or when no member
+// is ahead. A first reading may have waited for the connection to this master, and all keys would live longer by that wait.
+func (r *reign) takeReading(node yr.Node, isAhead bool) (mustRepeat bool) {
+	delete(r.mayKnowTime, node)
+	switch {
+	case r.timeSource == "" && isAhead:
+		r.timeSource = node
+		return true
+	case r.timeSource == "" && len(r.mayKnowTime) == 0, r.timeSource != "" && r.timeSource == node:
+		r.catchUpUntil = time.Time{}
+		close(r.caughtUp)
+	}
+	return false
+}
+
 // keepTime stores checkpoints as long as the reign lasts.
 func (s *Server) keepTime(r *reign) {
-	_ = s.awaitFinalTime(r.life, r, 0) // it fails only when the reign ends
+	_ = s.awaitFinalTime(r.life, r, "", 0) // it fails only when the reign ends
 	for s.options.Checkpoints != nil && r.life.Err() == nil {
 		checkpoint := s.options.Clock.Checkpoint(time.Now())
 		s.mu.Lock()

@@ -258,6 +258,7 @@ type world struct {
 	elections   atomic.Int32 // see electingKV
 	afterCommit atomic.Pointer[func()]
 	election    *election
+	checkpoints server.Checkpoints // for the masters that start from now on; may be nil
 	masters     map[string]*masterNode
 	names       []string
 	dead        []string // what OnDead was told
@@ -318,7 +319,7 @@ func (w *world) start(name string) {
 			defer w.deadMu.Unlock()
 			w.dead = append(w.dead, fmt.Sprintf("%s %d", dead.ID, dead.Incarnation))
 		},
-		Probe:  w.probe,
+		Probe: w.probe, Checkpoints: w.checkpoints,
 		Random: rand.New(rand.NewPCG(1, 2)),
 	})
 	m.server.Attach(m.grpc)

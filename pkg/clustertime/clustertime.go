@@ -116,13 +116,13 @@ func (c *Clock) Lead(last Checkpoint, now time.Time) (mayBeBehind bool) {
 // agreement is how far apart two readings may be and still count as the same time.
 const agreement = 100 * time.Millisecond
 
-// CatchUp advances a leader's clock to a node's reading, and reports whether that was ahead.
+// CatchUp advances a leader's clock to a node's reading, and reports whether the two did not count as the same time.
 func (c *Clock) CatchUp(micros int64, now time.Time) bool {
-	isAhead := time.UnixMicro(micros).Sub(c.At(now)) > agreement
-	if isAhead {
+	ahead := time.UnixMicro(micros).Sub(c.At(now))
+	if ahead > 0 {
 		c.set(time.UnixMicro(micros), now)
 	}
-	return isAhead
+	return ahead > agreement
 }
 
 // Checkpoint returns what a leader stores.

@@ -3,7 +3,6 @@ package sim
 // One day in the life of a cluster. Each day has new names, and ends with the same live set as the day before.
 
 import (
-	"archive/zip"
 	"bytes"
 	"context"
 	"crypto/sha256"
@@ -13,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -22,7 +20,6 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/durable"
-	"yr/pkg/packages"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
@@ -122,14 +119,8 @@ func (c *agingCluster) send(method, path string, body, reply any, headers ...str
 
 // upload stores a package, and returns its URI.
 func (c *agingCluster) upload(name string) string {
-	var packed bytes.Buffer
-	archive := zip.NewWriter(&packed)
-	file, err := archive.Create("app.py")
-	check(err)
-	fmt.Fprintln(file, "#", name)
-	check(archive.Close())
-	uri := packages.URIOf(packed.Bytes())
-	c.send(http.MethodPut, "/api/packages/"+strings.Replace(uri, "://", "/", 1), packed.Bytes(), nil)
+	uri, content := zipped(name)
+	c.send(http.MethodPut, packagePath(uri), content, nil)
 	return uri
 }
 
@@ -140,6 +131,7 @@ func (c *agingCluster) release(name, version string) tasks.Queue {
 		Manifest: appspec.Manifest{
 			Package: c.upload(version), Runtime: "python3", Entries: []appspec.Entry{{Name: "app"}},
 			Services: []appspec.Service{{Name: "web", Handler: "app.handle"}},
+			Triggers: []appspec.Trigger{{Name: "in", Source: appspec.Source{Stream: triggerStream}, Task: "work"}},
 		},
 	}, nil)
 	var found httpapi.TaskQueue

@@ -1,0 +1,89 @@
+package server_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"yr/master/masterpb"
+	"yr/pkg/clustertime"
+	"yr/test/harness/known"
+)
+
+// oldCheckpoint is of an earlier boot, and never changes.
+type oldCheckpoint struct{ at time.Time }
+
+func (c oldCheckpoint) Time(context.Context) (clustertime.Checkpoint, error) {
+	return clustertime.Checkpoint{Micros: c.at.UnixMicro()}, nil
+}
+
+func (oldCheckpoint) SetTime(context.Context, clustertime.Checkpoint) error { return nil }
+
+// heartbeat sends a reading of the cluster time, which is 0 if the node has rebooted too, and returns the leader's.
+type heartbeat func(micros int64) (int64, error)
+
+// afterReboot runs a test when the only master has just begun to lead again, from a checkpoint that is 20 s old.
+// The test sends the heartbeats of the only other node.
+func afterReboot(t *testing.T, test func(*testing.T, heartbeat)) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.join("a")
+		w.net.cable("a", false)
+		defer w.net.cable("a", true)
+		w.kill("m0")
+		w.checkpoints = oldCheckpoint{time.Now().Add(-20 * time.Second)}
+		w.start("m0")
+		w.election.set("m0")
+		pass(time.Millisecond)
+		leader := w.direct("m0")
+		test(t, func(micros int64) (int64, error) {
+			request := &masterpb.ReportRequest{Node: "a", Incarnation: a.Incarnation(), TimeUs: micros}
+			answer, err := leader.Report(t.Context(), request)
+			return answer.GetTimeUs(), err
+		})
+	})
+}
+
+func TestARebootedLeaderTakesTheTimeOfANodeThatHasKeptRunning(t *testing.T) {
+	for name, row := range map[string]struct{ silent, waited time.Duration }{
+		"the reading waits briefly":           {0, 50 * time.Millisecond},
+		"the reading waits for a connection":  {0, time.Second},
+		"the node replaces a dead connection": {3500 * time.Millisecond, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			afterReboot(t, func(t *testing.T, report heartbeat) {
+				pass(row.silent)
+				_, err := report(time.Now().Add(-row.waited).UnixMicro())
+				require.Equal(t, codes.Unavailable, status.Code(err), "the node repeats such a request")
+				began := time.Now().UnixMicro()
+				leaders, err := report(began)
+				require.NoError(t, err)
+				require.Equal(t, began, leaders)
+			})
+		})
+	}
+}
+
+func TestARebootedLeaderDoesNotWaitWhenNoMemberKnowsTheTime(t *testing.T) {
+	afterReboot(t, func(t *testing.T, report heartbeat) {
+		began := time.Now()
+		_, err := report(0)
+		require.NoError(t, err)
+		require.Zero(t, time.Since(began))
+	})
+}
+
+func TestTheTimeDoesNotGoBackForANodeThatWasCutOffDuringAReboot(t *testing.T) {
+	var own, leaders int64
+	afterReboot(t, func(t *testing.T, report heartbeat) {
+		pass(4500 * time.Millisecond)
+		own = time.Now().UnixMicro()
+		var err error
+		leaders, err = report(own)
+		require.NoError(t, err)
+	})
+	known.Fault(t, "cut-off-node-expires-late", func(t require.TestingT) { require.GreaterOrEqual(t, leaders, own) })
+}
