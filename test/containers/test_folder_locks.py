@@ -135,7 +135,7 @@ def test_a_child_neither_shares_nor_ends_its_parents_lock(folders: Folders) -> N
     assert outside("lock(fd, F_SETLK, F_RDLCK)") == "EAGAIN"
 
 
-@pytest.mark.parametrize("folder", ["plain", pytest.param("mounted", marks=pytest.mark.known_fault("folder-lock-pid"))])
+@pytest.mark.parametrize("folder", ["plain", "mounted"])
 def test_a_query_names_the_process_that_holds_a_lock(folders: Folders, folder: str) -> None:
     holder, other = folders.process(folder), folders.process(folder)
     holder(f"lock({OPEN}, F_SETLK, F_WRLCK)")
@@ -143,10 +143,7 @@ def test_a_query_names_the_process_that_holds_a_lock(folders: Folders, folder: s
     assert other(query) == holder("os.getpid()")
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "folder", ["plain", pytest.param("mounted", marks=pytest.mark.known_fault("folder-lock-deadlock"))]
-)
+@pytest.mark.parametrize("folder", ["plain", "mounted"])
 def test_one_of_two_processes_that_wait_for_each_other_is_refused(folders: Folders, folder: str) -> None:
     processes = folders.process(folder), folders.process(folder)
     for byte, process in enumerate(processes):

@@ -5,6 +5,8 @@ package ownerfs
 // A lock of fcntl belongs to its lock owner, which is a process, or an open file with F_OFD_SETLK. The server opens the
 // file once more for each owner, and takes the owner's locks on that open file description. The kernel then merges,
 // splits and compares the ranges. A lock of flock belongs to the open file, so the library handles it.
+//
+// The kernel names no process for such locks, and finds no deadlock among them. So the server keeps the ranges too.
 
 import (
 	"context"
@@ -25,7 +27,8 @@ var unlockAll = fuse.FileLock{Typ: unix.F_UNLCK, End: math.MaxInt64}
 
 // lockTable has the locks of one file.
 type lockTable struct {
-	procFDs int // the server's open /proc/self/fd, through which a renamed or deleted file can still be opened
+	procFDs int        // the server's open /proc/self/fd, through which a renamed or deleted file can still be opened
+	waits   *lockWaits // of the whole mount
 
 	mu     sync.Mutex
 	owners map[uint64]lockOwner // by the kernel's ID of the owner
@@ -34,20 +37,7 @@ type lockTable struct {
 type lockOwner struct {
 	description *fs.LoopbackFile // holds the owner's locks until it is closed
 	lastHandle  fs.FileHandle    // the open file of the owner's last request
-}
-
-// SetLkw polls, so that a signal can interrupt the wait for a lock.
-func (o ownedFS) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
-	for {
-		if status := o.SetLk(cancel, in); status != fuse.EAGAIN {
-			return status
-		}
-		select {
-		case <-cancel:
-			return fuse.EINTR
-		case <-time.After(lockPollInterval):
-		}
-	}
+	held        lockRanges
 }
 
 // Flush ends a process's locks on a file when the process closes any descriptor of that file.
@@ -85,9 +75,45 @@ func (t *lockTable) Setlk(
 	if t.owners == nil {
 		t.owners = map[uint64]lockOwner{}
 	}
+	if errno = owner.description.Setlk(ctx, id, lock, flags); errno == 0 {
+		owner.held = owner.held.with(*lock)
+	}
 	owner.lastHandle = handle
 	t.owners[id] = owner
-	return owner.description.Setlk(ctx, id, lock, flags)
+	return errno
+}
+
+// Setlkw polls, so that a signal can interrupt the wait for a lock.
+func (t *lockTable) Setlkw(
+	ctx context.Context, handle fs.FileHandle, id uint64, lock *fuse.FileLock, flags uint32,
+) syscall.Errno {
+	wait := &lockWait{file: t, owner: id, lock: *lock}
+	defer t.waits.remove(wait)
+	for {
+		if errno := t.Setlk(ctx, handle, id, lock, flags); errno != unix.EAGAIN {
+			return errno
+		}
+		if flags&fuse.FUSE_LK_FLOCK == 0 && !t.waits.add(wait) {
+			return unix.EDEADLK
+		}
+		select {
+		case <-ctx.Done():
+			return unix.EINTR
+		case <-time.After(lockPollInterval):
+		}
+	}
+}
+
+// blockers returns the other owners whose locks conflict with a request.
+func (t *lockTable) blockers(id uint64, lock fuse.FileLock) (ids []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for other, owner := range t.owners {
+		if other != id && owner.held.conflictWith(lock) {
+			ids = append(ids, other)
+		}
+	}
+	return ids
 }
 
 // reopen asks for the widest access first, because the owner may take either kind of lock through another open file.
@@ -112,7 +138,15 @@ func (t *lockTable) Getlk(
 	if owner, known := t.owners[id]; known {
 		file = owner.description
 	}
-	return file.Getlk(ctx, id, lock, flags, out)
+	if errno := file.Getlk(ctx, id, lock, flags, out); errno != 0 {
+		return errno
+	}
+	for other, owner := range t.owners {
+		if pid, holds := owner.held.holderOf(*out); holds && other != id {
+			out.Pid = pid // the kernel translates it into the caller's namespace
+		}
+	}
+	return 0
 }
 
 // Release closes an open file, and ends its locks of F_OFD_SETLK. The kernel does not name their owner here, but every

@@ -73,7 +73,8 @@ func Serve(owner string) error {
 	if err != nil {
 		return err
 	}
-	files := ownedFS{fs.NewNodeFS(&node{root.(*fs.LoopbackNode), lockTable{procFDs: procFDs}}, &options)}
+	top := &node{root.(*fs.LoopbackNode), lockTable{procFDs: procFDs, waits: &lockWaits{}}}
+	files := ownedFS{fs.NewNodeFS(top, &options)}
 	server, err := fuse.NewServer(files, fmt.Sprint("/dev/fd/", deviceFD), &options.MountOptions)
 	if err == nil {
 		server.Serve()
@@ -125,7 +126,7 @@ type node struct {
 }
 
 func (n *node) WrapChild(_ context.Context, child fs.InodeEmbedder) fs.InodeEmbedder {
-	return &node{child.(*fs.LoopbackNode), lockTable{procFDs: n.procFDs}}
+	return &node{child.(*fs.LoopbackNode), lockTable{procFDs: n.procFDs, waits: n.waits}}
 }
 
 func (n *node) Open(ctx context.Context, flags uint32) (file fs.FileHandle, reply uint32, errno syscall.Errno) {
