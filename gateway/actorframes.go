@@ -1,7 +1,7 @@
 package gateway
 
-// Serves the calls of actors that arrive as frames of a session. They pass through the handlers of the HTTP route, so
-// both transports have the same checks.
+// Serves the calls of actors, and the starts of tasks and waits for them, that arrive as frames of a session. They pass
+// through the handlers of the HTTP routes, so both transports have the same checks.
 
 import (
 	"bytes"
@@ -22,11 +22,15 @@ import (
 func (g *Gateway) ServeActorCall(ctx context.Context, boundTo yr.Tenant, call wire.ActorRequest) (int, []byte) {
 	w := httpapi.NewRecorder()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, call.Target, bytes.NewReader(call.Payload))
-	if err != nil || !strings.HasPrefix(call.Target, "/actors/") {
+	isAboutTasks := call.Target == httpapi.TasksPath || call.Target == httpapi.TasksPath+"/wait"
+	if err != nil || !isAboutTasks && !strings.HasPrefix(call.Target, "/actors/") {
 		httpapi.Fail(w, yr.E("actor call", yr.ParamInvalid, "%.200q is not /actors/SYSTEM/NAME/ACTION", call.Target))
 		return w.Status, w.Bytes()
 	}
 	r.Header.Set(tenantHeader, call.Tenant)
+	if isAboutTasks {
+		r.Header.Set("Content-Type", "application/msgpack")
+	}
 	if call.Traceparent != "" {
 		r.Header.Set("Traceparent", call.Traceparent)
 	}

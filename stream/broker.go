@@ -155,6 +155,7 @@ func (b *Broker) stream(k Key) *Stream {
 	s := b.streams[k]
 	if s == nil {
 		s = &Stream{b: b, key: k, producers: make(map[*Producer]struct{}), consumers: make(map[string]*Consumer)}
+		s.id = newID()
 		b.streams[k] = s
 		s.updateIndex()
 	}

@@ -41,6 +41,7 @@ func (h *hole) error(k Key) error {
 type state struct {
 	Tenant        yr.Tenant         `json:"tenant"`
 	Name          string            `json:"name"`
+	ID            uint64            `json:"id,omitempty"`
 	Config        Config            `json:"config"`
 	Given         uint64            `json:"given"`
 	Last          uint64            `json:"last"` // ids go on behind it, also if nobody needs an element
@@ -87,7 +88,7 @@ func (s *Stream) noteNow() {
 
 func (s *Stream) state() state {
 	st := state{
-		Tenant: s.key.Tenant, Name: s.key.Name, Config: *s.config, Given: s.given, Last: s.shown, Came: s.came,
+		Tenant: s.key.Tenant, Name: s.key.Name, ID: s.id, Config: *s.config, Given: s.given, Last: s.shown, Came: s.came,
 		Subscriptions: map[string]uint64{}, Persistent: map[string]bool{}, Consumers: map[string]uint64{},
 	}
 	for name, c := range s.consumers {
@@ -112,7 +113,7 @@ func (st *state) encode() []byte {
 
 // restore applies a stored state to a stream that has no elements.
 func (s *Stream) restore(st *state) {
-	s.config = &st.Config
+	s.id, s.config = st.ID, &st.Config
 	s.given, s.shown, s.last, s.came = st.Given, st.Given, st.Given, s.came+st.Came
 	for name, acked := range st.Subscriptions {
 		s.consumers[name] = &Consumer{

@@ -24,6 +24,7 @@ type End struct {
 
 // snapshot is a stream without its elements.
 type snapshot struct {
+	ID        uint64 `json:",omitempty"`
 	Config    *Config
 	Given     uint64
 	Last      uint64
@@ -101,7 +102,7 @@ func (b *Broker) Settled(k Key) (bool, error) {
 func (b *Broker) Export(k Key, again error) []byte {
 	s := b.streams[k]
 	s.refuse(again)
-	st := snapshot{Config: s.config, Given: s.given, Last: s.last, Came: s.came, Flow: s.flow}
+	st := snapshot{ID: s.id, Config: s.config, Given: s.given, Last: s.last, Came: s.came, Flow: s.flow}
 	for p := range s.producers {
 		st.Producers = append(st.Producers, producerState{p.peer.Node(), p.number, p.taken, p.limit, p.dropped})
 	}
@@ -158,7 +159,7 @@ func (b *Broker) Import(k Key, encoded []byte) (after, last uint64, err error) {
 		return 0, 0, yr.E(op, yr.FrameMalformed, "it has elements or producers, and no settings")
 	}
 	s := b.stream(k)
-	s.config, s.came, s.flow = st.Config, st.Came, st.Flow
+	s.id, s.config, s.came, s.flow = st.ID, st.Config, st.Came, st.Flow
 	s.given, s.shown, s.last = st.Given, st.Given, st.Given
 	for _, p := range st.Producers {
 		s.producers[&Producer{

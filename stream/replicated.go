@@ -74,7 +74,7 @@ func (b *Broker) InitialState(k Key, e *wire.Endpoint) ([]byte, error) {
 	if err := b.admitProducer(k, e); err != nil {
 		return nil, err
 	}
-	st := state{Tenant: k.Tenant, Name: k.Name, Config: configOf(e)}
+	st := state{Tenant: k.Tenant, Name: k.Name, ID: newID(), Config: configOf(e)}
 	return st.encode(), nil
 }
 

@@ -35,6 +35,7 @@ const (
 type Stream struct {
 	b      *Broker
 	key    Key
+	id     uint64  // random; 0 if the stream was stored by 0.5.0 or earlier
 	config *Config // nil until a producer came
 
 	producers map[*Producer]struct{}

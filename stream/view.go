@@ -2,6 +2,7 @@ package stream
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 
 	"yr/pkg/yr"
@@ -43,4 +44,25 @@ func (s *Stream) view() yr.StreamView {
 		v.Subscriptions = append(v.Subscriptions, u)
 	}
 	return v
+}
+
+// newID returns a number that distinguishes a stream from earlier ones of its name, whose elements had the same IDs.
+func newID() uint64 { return rand.Uint64() | 1 } //nolint:gosec // no secret
+
+// ID returns the result of newID for a stream.
+func (b *Broker) ID(k Key) (uint64, error) {
+	s := b.streams[k]
+	if s == nil {
+		return 0, yr.E("ask about stream "+k.Name, yr.ObjectNotFound, "there is no such stream")
+	}
+	return s.id, nil
+}
+
+// Lag returns the number of elements that a subscription has not acknowledged.
+func (b *Broker) Lag(k Key, subscription string) (uint64, error) {
+	s := b.streams[k]
+	if s == nil || s.consumers[subscription] == nil {
+		return 0, yr.E("ask about stream "+k.Name, yr.ObjectNotFound, "it has no subscription %q", subscription)
+	}
+	return s.shown - s.consumers[subscription].acked, nil
 }

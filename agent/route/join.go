@@ -198,7 +198,7 @@ func (s *Session) welcome(p Peer, resumed bool, inherited *wirepb.Hello) {
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ExtendedCalls: true, CallControl: true, Upgrades: true, ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
-		KeyPromises: true, RepeatsWrites: true, ActorCalls: s.actorCalls != nil,
+		KeyPromises: true, RepeatsWrites: true, ActorCalls: s.actorCalls != nil, TaskRequests: s.actorCalls != nil,
 		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
 		Edition: s.edition.String(), Tenant: string(s.tenant), Inherited: inherited,
 	}

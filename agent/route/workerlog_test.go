@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -61,6 +62,41 @@ func TestACallWhoseWorkerWasLostDuringARestartRunsAgainOnlyWithARetry(t *testing
 			l.kill(host)
 			require.Equal(t, want, d.result(held).code)
 			require.Equal(t, 1+retries, nodes[1].started()+nodes[2].started())
+		})
+	}
+}
+
+func TestAnIdleWorkerThatEndsUnnoticedBeforeItsOwnersCrashLeavesNoCallInDoubt(t *testing.T) {
+	whole := &wirepb.Options{Cpu: 2000}
+	for name, end := range map[string]func(host *node){
+		"its host needs the resources": func(host *node) {
+			neighbor := host.driver(&wirepb.Hello{})
+			neighbor.result(neighbor.call(neighbor.define(whole), "echo"))
+		},
+		"it is killed": func(host *node) { host.Kill(host.lastStarted().Worker) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, nodes := newLab(t, cores(1), cores(2))
+				home, host := nodes[0], nodes[1]
+				d := home.driver(&wirepb.Hello{Job: "job-1", RecycleMs: 300_000})
+				f := d.define(whole)
+				answered := d.call(f, "hold")
+				host.untilHeld()
+				l.silence(home)
+				host.release("done")
+				time.Sleep(time.Second) // in virtual time, the worker answers
+				unstarted := d.call(f, "echo ran")
+				end(host)
+				synctest.Wait()
+				home.crash(d)
+				resent := defineFrame(f, whole)
+				resent = wire.AppendCall(resent, wire.Resent, &wire.Call{ID: answered, Target: f, Returns: 1, Args: []byte("hold")})
+				resent = wire.AppendCall(resent, wire.Resent, &wire.Call{ID: unstarted, Target: f, Returns: 1, Args: []byte("echo ran")})
+				d.resume(nil, resent)
+				require.Equal(t, "done", d.result(answered).text)
+				require.Equal(t, "ran", d.result(unstarted).text)
+			})
 		})
 	}
 }

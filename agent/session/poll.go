@@ -157,7 +157,7 @@ func (r *reader) poll() bool {
 	n := r.fill(r.sock.TryRead)
 	waited := time.Since(r.lastRead)
 	if waited > socket.SpinDuration {
-		r.spinner.Miss()
+		r.spinner.TimeOut(waited)
 		r.idle = n == 0 && r.err == nil
 		return false
 	}

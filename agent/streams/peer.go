@@ -139,7 +139,7 @@ func (p *Peer) ask(q query, then func(number uint64, err error)) {
 		then(number, err)
 	}, nil)
 	var tail []byte
-	if q.what == wire.AskUnsubscribe {
+	if wire.NamesSubscription(q.what) {
 		tail = wire.AppendSubscription(tail, q.subscription)
 	}
 	tail = wire.AppendTail(tail, &wire.Tail{Tenant: string(q.key.Tenant)})

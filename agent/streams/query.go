@@ -14,14 +14,14 @@ import (
 type query struct {
 	what         uint8
 	key          stream.Key
-	subscription string  // for wire.AskUnsubscribe
+	subscription string  // see wire.NamesSubscription
 	from         yr.Node // where the program runs
 }
 
 func (c *Client) ask(corr uint64, body []byte) error {
 	what, name, tail, err := wire.DecodeStreamAsk(body)
 	q := query{what: what, from: c.Node()}
-	if err == nil && what == wire.AskUnsubscribe {
+	if err == nil && wire.NamesSubscription(what) {
 		q.subscription, tail, err = wire.DecodeSubscription(tail)
 	}
 	if err != nil {
@@ -84,6 +84,12 @@ func (n *Node) answer(q query, then func(number uint64, err error)) {
 		return
 	case wire.AskConsumers:
 		then(uint64(n.Consumers(q.key)), nil) //nolint:gosec // a count
+		return
+	case wire.AskLag:
+		then(n.Lag(q.key, q.subscription))
+		return
+	case wire.AskID:
+		then(n.ID(q.key))
 		return
 	case wire.AskDelete:
 		err = n.Delete(q.key, q.from)

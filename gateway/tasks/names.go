@@ -40,6 +40,7 @@ func (n projectNames) translations() map[string]translation {
 		"PATCH " + prefix + "/projects":  n.inRetention,
 		"DELETE " + prefix + "/projects": n.inQuery("name"),
 
+		"POST " + prefix + "/batches":          n.inLookup,
 		"GET " + prefix + "/releases":          n.inLookup,
 		"PUT " + prefix + "/releases":          n.inRelease,
 		"DELETE " + prefix + "/releases":       n.inLookup,

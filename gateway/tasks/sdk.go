@@ -78,6 +78,13 @@ func start(r Request, s controller.Start) (any, error) {
 	return r.Controller.Start(r.Context(), s)
 }
 
+func startBatch(r Request, b controller.Batch) (any, error) {
+	if err := checkProject(r, projectOf(r)); err != nil {
+		return nil, err
+	}
+	return r.Controller.Feed(r.Context(), projectOf(r), b)
+}
+
 func wait(r Request, w httpapi.TaskWait) (any, error) {
 	if err := cmp.Or(tasks.CheckRange("seconds", w.Seconds, 0, maxWaitSeconds), tasks.CheckRange("the number of ids", len(w.IDs), 1, maxWaitIDs), checkTasks(r, w.IDs...)); err != nil {
 		return nil, err

@@ -64,6 +64,7 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 		"GET " + prefix + "/projects":          {projects, byParameter("project"), mergeProjects},
 		"PATCH " + prefix + "/projects":        {withBody(setRetention), byProject, nil},
 		"DELETE " + prefix + "/projects":       {deleteProject, byParameter("name"), nil},
+		"POST " + prefix + "/batches":          {withBody(startBatch), byFunction, nil},
 		"GET " + prefix + "/releases":          {remaining, byFunction, nil},
 		"PUT " + prefix + "/releases":          {withBody(activate), byRelease, nil},
 		"DELETE " + prefix + "/releases":       {deleteReleases, byFunction, nil},

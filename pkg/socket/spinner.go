@@ -10,13 +10,21 @@ import (
 const (
 	// SpinDuration is how long a reader polls for data before it blocks.
 	SpinDuration = 400 * time.Microsecond
+	// late is how long after its time a spin ends if it has lost its core to another process.
+	late = 100 * time.Microsecond
 	// maxPenalty limits the number of waits that skip spinning after a miss.
 	maxPenalty = 4096
 )
 
-// Spinner tracks whether spinning helps a reader. Each miss, caused by a slow peer or a busy machine, makes more of the next waits skip it.
+// Spinner tracks whether spinning helps a reader. Each miss makes more of the next waits skip it.
+//
+// A lost core delays the response by another process's time slice. So after a series of those, one more in twenty spins
+// keeps the reader from spinning. A slow response only wastes the spin, so it takes one in three. Otherwise readers that
+// have stopped would stay so, because their own wakeups make some of their peers' responses slow.
 type Spinner struct {
-	skip, penalty int
+	skip        int // waits until the next spin
+	busyPenalty int // the last skip after a lost core, less what hits have forgiven
+	slowPenalty int // the same after a slow response
 }
 
 // ShouldSpin reports whether to spin in this wait.
@@ -29,12 +37,26 @@ func (s *Spinner) ShouldSpin() bool {
 }
 
 // Hit records that data arrived during the spin.
-func (s *Spinner) Hit() { s.penalty -= (s.penalty + 15) / 16 }
+func (s *Spinner) Hit() {
+	s.busyPenalty -= (s.busyPenalty + 15) / 16
+	s.slowPenalty /= 2
+}
 
-// Miss records that the spin ended without data.
-func (s *Spinner) Miss() {
-	s.penalty = min(4*s.penalty+1, maxPenalty)
-	s.Skip(s.penalty)
+// Miss records a failed spin that may have delayed the response.
+func (s *Spinner) Miss() { s.raise(&s.busyPenalty) }
+
+// TimeOut records that a spin has ended after the given time, which is more than SpinDuration.
+func (s *Spinner) TimeOut(waited time.Duration) {
+	if waited > SpinDuration+late {
+		s.Miss()
+		return
+	}
+	s.raise(&s.slowPenalty)
+}
+
+func (s *Spinner) raise(penalty *int) {
+	*penalty = min(*penalty*4+1, maxPenalty)
+	s.Skip(*penalty)
 }
 
 // Skip disables spinning for at least the given number of waits.

@@ -424,9 +424,14 @@ const (
 	AskProducers   = 2 // on how many nodes there are producers
 	AskConsumers   = 3 // how many consumers there are
 	AskUnsubscribe = 4 // delete a subscription, whose name precedes the tail
+	AskLag         = 5 // how many elements a subscription has not acknowledged; its name precedes the tail
+	AskID          = 6 // the number that distinguishes the stream from earlier ones of its name
 )
 
-// AppendSubscription appends the name of a subscription, for AskUnsubscribe.
+// NamesSubscription reports whether a STREAM_ASK has the name of a subscription.
+func NamesSubscription(what uint8) bool { return what == AskUnsubscribe || what == AskLag }
+
+// AppendSubscription appends the name of a subscription; see NamesSubscription.
 func AppendSubscription(dst []byte, name string) []byte {
 	return append(le.AppendUint32(dst, uint32(len(name))), name...) //nolint:gosec // bounded by MaxBody
 }

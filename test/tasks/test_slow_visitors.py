@@ -149,6 +149,31 @@ app = get_wsgi_application()
     assert site.node.http("/media/a/b%20c.png", at=re.findall(r"http://([\d.:]+)", said)[0], headers={}) == "pixels"
 
 
+@pytest.mark.parametrize("interface", ["wsgi", "asgi"])
+def test_djangos_static_files_are_served(site: Site, interface: str) -> None:
+    code = f"""
+import pathlib
+from django.conf import settings
+from django.core.{interface} import get_{interface}_application
+
+settings.configure(ROOT_URLCONF="shop", ALLOWED_HOSTS=["*"], INSTALLED_APPS=["django.contrib.staticfiles"],
+                   STATIC_URL="/static/", STATICFILES_DIRS=[pathlib.Path(__file__).parent / "assets"])
+urlpatterns = []
+app = get_{interface}_application()
+"""
+    (site.folder / "assets").mkdir()
+    (site.folder / "assets/photo.png").write_bytes(PHOTO)
+    site.deploy(ENTRY, code=code)
+    visitor = site.visit("GET", "/static/photo.png")
+    photo = visitor.getresponse()
+    assert (photo.headers["Content-Type"], photo.read()) == ("image/png", PHOTO)
+    visitor.request("GET", "/apps/shop/web/static/photo.png", headers={"If-None-Match": photo.headers["ETag"]})
+    assert visitor.getresponse().status == 304
+    assert site.visit("HEAD", "/static/photo.png").getresponse().headers["Content-Length"] == str(len(PHOTO))
+    for path in "/static/", "/static/missing.png", "/static/%2e%2e/shop.py":
+        assert site.visit("GET", path).getresponse().status == 404
+
+
 @pytest.mark.long
 def test_every_node_serves_the_files_of_a_tenants_command(
     tmp_path: Path, tmp_path_factory: pytest.TempPathFactory

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/protobuf/proto"
 
 	"yr/pkg/durable"
 	pb "yr/pkg/durable/durablepb"
@@ -28,7 +27,7 @@ type ClientOptions struct {
 	Voters func() []string
 	// Dial opens an authenticated connection to a node's gRPC server.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Own returns the open voter of this process, or nil. While that leads, transactions, ranges and watches reach it
+	// Own returns the open voter of this process, or nil. While that leads, transactions, reads and watches reach it
 	// without gRPC. May be nil.
 	Own func() *Group
 	// Patience is how long one voter may take to answer before another is tried; 0: DefaultPatience.
@@ -272,7 +271,7 @@ func (c *Client) askOnce(ctx context.Context, size int, try attempt, sent *bool)
 // Get implements Store.
 func (c *Client) Get(ctx context.Context, key string) (r durable.Record, ok bool, err error) {
 	err = c.ask(ctx, readOnly, durable.MaxInline, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
-		a, err := records.Get(ctx, &pb.GetRequest{Group: c.options.Group, Key: []byte(key)})
+		a, err := c.readRecord(ctx, records, &pb.GetRequest{Group: c.options.Group, Key: []byte(key)})
 		if ok = a.GetRecord() != nil; ok {
 			r = decodeRecord(a.Record)
 		}
@@ -314,14 +313,13 @@ func (c *Client) Apply(ctx context.Context, t durable.Txn) (durable.Result, erro
 }
 
 func (c *Client) send(ctx context.Context, e effect, t durable.Txn, name []byte) (result durable.Result, err error) {
-	r := encodeTxn(t)
-	r.Group, r.Client, r.Sequence, r.Seen = c.options.Group, name, c.sequence.Add(1), c.seen.Load()
+	r := &pb.ApplyRequest{Group: c.options.Group, Client: name, Sequence: c.sequence.Add(1), Seen: c.seen.Load()}
 	size := 0
 	for _, w := range t.Do {
 		size += len(w.Value)
 	}
 	err = c.ask(ctx, e, size, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
-		a, err := c.deliver(ctx, records, r)
+		a, err := c.deliver(ctx, records, r, t)
 		if err != nil {
 			return nil, err
 		}
@@ -340,12 +338,15 @@ func (c *Client) send(ctx context.Context, e effect, t durable.Txn, name []byte)
 }
 
 // deliver sends a transaction once. The group knows it as a retry whichever way it took before.
-func (c *Client) deliver(ctx context.Context, records pb.RecordsClient, r *pb.ApplyRequest) (*pb.ApplyAnswer, error) {
+func (c *Client) deliver(
+	ctx context.Context, records pb.RecordsClient, r *pb.ApplyRequest, t durable.Txn,
+) (*pb.ApplyAnswer, error) {
 	own := c.ownLeader()
 	if own == nil {
+		encodeTxn(r, t)
 		return records.Apply(ctx, r)
 	}
-	a := applyRequest(ctx, own, proto.CloneOf(r)) // a proposal may outlive this call, and the caller's bytes
+	a := applyRequest(ctx, own, r, cloneTxn(t)) // a proposal may outlive this call, and the caller's bytes
 	if a.GetFailure() != nil && ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

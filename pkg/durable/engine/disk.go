@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync/atomic"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -48,6 +50,8 @@ type logFile struct {
 	types.WritableFile
 	fault Fault
 	path  string
+	// isInDirectory is set once raft-wal's own Sync has run, which also syncs the directory of a new file.
+	isInDirectory atomic.Bool
 }
 
 func (l logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
@@ -56,26 +60,49 @@ func (l logFiles) Create(dir, name string, size uint64) (types.WritableFile, err
 		return nil, err
 	}
 	f, err := l.FS.Create(dir, name, size)
-	return logFile{f, l.fault, path}, err
+	return &logFile{WritableFile: f, fault: l.fault, path: path}, err
 }
 
 func (l logFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := l.FS.OpenWriter(dir, name)
-	return logFile{f, l.fault, filepath.Join(dir, name)}, err
+	return &logFile{WritableFile: f, fault: l.fault, path: filepath.Join(dir, name)}, err
 }
 
-func (f logFile) WriteAt(p []byte, off int64) (int, error) {
+func (f *logFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.fault.check("write", f.path); err != nil {
 		return 0, err
 	}
 	return f.WritableFile.WriteAt(p, off)
 }
 
-func (f logFile) Sync() error {
+func (f *logFile) Sync() error {
 	if err := f.fault.check("sync", f.path); err != nil {
 		return err
 	}
-	return f.WritableFile.Sync()
+	file, isFile := f.WritableFile.(syscall.Conn)
+	if !isFile || !f.isInDirectory.Load() {
+		err := f.WritableFile.Sync()
+		f.isInDirectory.Store(err == nil)
+		return err
+	}
+	return syncData(file, f.path)
+}
+
+// syncData is fdatasync. Unlike fsync, it does not commit a file system's journal for a file's modification time.
+func syncData(file syscall.Conn, path string) error {
+	raw, err := file.SyscallConn()
+	if err != nil {
+		return err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		for err = unix.EINTR; errors.Is(err, unix.EINTR); {
+			err = unix.Fdatasync(int(fd))
+		}
+	})
+	if err != nil {
+		return &os.PathError{Op: "sync", Path: path, Err: err}
+	}
+	return closed
 }
 
 // tableOptions say where the tables are and who is told that they broke.

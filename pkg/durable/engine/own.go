@@ -25,6 +25,27 @@ func (c *Client) ownLeader() *Group {
 	return nil
 }
 
+func cloneTxn(t durable.Txn) durable.Txn {
+	t.If, t.Do = slices.Clone(t.If), slices.Clone(t.Do)
+	for i := range t.Do {
+		t.Do[i].Value = bytes.Clone(t.Do[i].Value)
+	}
+	return t
+}
+
+// readRecord asks once for a record.
+func (c *Client) readRecord(ctx context.Context, records pb.RecordsClient, r *pb.GetRequest) (*pb.GetAnswer, error) {
+	own := c.ownLeader()
+	if own == nil {
+		return records.Get(ctx, r)
+	}
+	a := getRequest(ctx, own, r)
+	if a.GetFailure() != nil && ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return proto.CloneOf(a), nil // the caller may change the bytes
+}
+
 // readRange asks once for a page.
 func (c *Client) readRange(ctx context.Context, records pb.RecordsClient, r *pb.RangeRequest) (*pb.RangeAnswer, error) {
 	own := c.ownLeader()

@@ -43,11 +43,15 @@ func (s *service) Get(ctx context.Context, r *pb.GetRequest) (*pb.GetAnswer, err
 	if err != nil {
 		return &pb.GetAnswer{Failure: failure(err)}, nil
 	}
+	return getRequest(ctx, g, r), nil
+}
+
+func getRequest(ctx context.Context, g *Group, r *pb.GetRequest) *pb.GetAnswer {
 	record, ok, err := g.Get(ctx, string(r.Key))
 	if err != nil || !ok {
-		return &pb.GetAnswer{Failure: failure(err)}, nil
+		return &pb.GetAnswer{Failure: failure(err)}
 	}
-	return &pb.GetAnswer{Record: encodeRecord(record)}, nil
+	return &pb.GetAnswer{Record: encodeRecord(record)}
 }
 
 func (s *service) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeAnswer, error) {
@@ -68,16 +72,17 @@ func (s *service) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyAnswe
 	if err != nil {
 		return &pb.ApplyAnswer{Failure: failure(err)}, nil
 	}
-	return applyRequest(ctx, g, r), nil
+	return applyRequest(ctx, g, r, decodeTxn(r)), nil
 }
 
-func applyRequest(ctx context.Context, g *Group, r *pb.ApplyRequest) *pb.ApplyAnswer {
+// applyRequest applies t, which is the transaction of r.
+func applyRequest(ctx context.Context, g *Group, r *pb.ApplyRequest, t durable.Txn) *pb.ApplyAnswer {
 	if err := g.stallError(); err != nil {
 		return &pb.ApplyAnswer{Failure: failure(err)}
 	}
 	named := request{sequence: r.Sequence, seen: r.Seen}
 	copy(named.client[:], r.Client)
-	result, err := g.apply(ctx, decodeTxn(r), named)
+	result, err := g.apply(ctx, t, named)
 	return &pb.ApplyAnswer{
 		Failure: failure(err), Ok: result.OK, Revision: uint64(result.Revision),
 		Current: encodeRecords(result.Current), Answered: g.fsm.m.tickets.Load(),
@@ -192,8 +197,9 @@ func decodeTxn(r *pb.ApplyRequest) durable.Txn {
 	return t
 }
 
-func encodeTxn(t durable.Txn) *pb.ApplyRequest {
-	r := &pb.ApplyRequest{Conditions: make([]*pb.Condition, len(t.If)), Writes: make([]*pb.Write, len(t.Do))}
+// encodeTxn sets the conditions and writes of a request.
+func encodeTxn(r *pb.ApplyRequest, t durable.Txn) {
+	r.Conditions, r.Writes = make([]*pb.Condition, len(t.If)), make([]*pb.Write, len(t.Do))
 	r.UseReserve = t.UseReserve
 	for i, c := range t.If {
 		r.Conditions[i] = &pb.Condition{Key: []byte(c.Key), Revision: uint64(c.Revision), Lease: uint64(c.Lease)}
@@ -201,7 +207,6 @@ func encodeTxn(t durable.Txn) *pb.ApplyRequest {
 	for i, w := range t.Do {
 		r.Writes[i] = &pb.Write{Key: []byte(w.Key), Value: w.Value, Lease: uint64(w.Lease), TtlNanos: int64(w.TTL), Delete: w.Delete}
 	}
-	return r
 }
 
 // kinds pairs the errors of a Store with their numbers on the wire. The first that

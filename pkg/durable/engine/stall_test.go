@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	pb "yr/pkg/durable/durablepb"
 )
 
 // freeze stalls the voter's disk until thaw is called or the test ends.
@@ -63,7 +64,8 @@ func TestALeaderThatNoHealthyMajorityCanReplaceKeepsServingReads(t *testing.T) {
 			r, _, err := leader.Get(t.Context(), "stock")
 			require.NoError(t, err)
 			require.Equal(t, "11", string(r.Value))
-			err = failureError(applyRequest(t.Context(), leader.Group, encodeTxn(durable.Txn{Do: []durable.Write{put("stock", "12")}})).Failure)
+			txn := durable.Txn{Do: []durable.Write{put("stock", "12")}}
+			err = failureError(applyRequest(t.Context(), leader.Group, &pb.ApplyRequest{}, txn).Failure)
 			require.ErrorIs(t, err, durable.ErrUnavailable)
 			require.ErrorContains(t, err, leader.options.Dir)
 

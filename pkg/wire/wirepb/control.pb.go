@@ -483,6 +483,7 @@ type Welcome struct {
 	ActorCalls      bool                   `protobuf:"varint,24,opt,name=actor_calls,json=actorCalls,proto3" json:"actor_calls,omitempty"`           // this session may send ACTOR_CALL
 	RepeatsWrites   bool                   `protobuf:"varint,25,opt,name=repeats_writes,json=repeatsWrites,proto3" json:"repeats_writes,omitempty"`  // it knows KeyUpdate.caller in a conditional write
 	Inherited       *Hello                 `protobuf:"bytes,26,opt,name=inherited,proto3" json:"inherited,omitempty"`                                // env_vars, runtime_env and interpreter with those of Hello.started_by; a resuming HELLO has them
+	TaskRequests    bool                   `protobuf:"varint,27,opt,name=task_requests,json=taskRequests,proto3" json:"task_requests,omitempty"`     // its ACTOR_CALL may also start tasks and wait for them
 	Upgrades        bool                   `protobuf:"varint,180,opt,name=upgrades,proto3" json:"upgrades,omitempty"`                                // it knows the extension "upgrade" of an instance
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
@@ -704,6 +705,13 @@ func (x *Welcome) GetInherited() *Hello {
 		return x.Inherited
 	}
 	return nil
+}
+
+func (x *Welcome) GetTaskRequests() bool {
+	if x != nil {
+		return x.TaskRequests
+	}
+	return false
 }
 
 func (x *Welcome) GetUpgrades() bool {
@@ -6766,7 +6774,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xa2\b\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xc7\b\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6799,7 +6807,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\vactor_calls\x18\x18 \x01(\bR\n" +
 	"actorCalls\x12%\n" +
 	"\x0erepeats_writes\x18\x19 \x01(\bR\rrepeatsWrites\x12,\n" +
-	"\tinherited\x18\x1a \x01(\v2\x0e.yr.wire.HelloR\tinherited\x12\x1b\n" +
+	"\tinherited\x18\x1a \x01(\v2\x0e.yr.wire.HelloR\tinherited\x12#\n" +
+	"\rtask_requests\x18\x1b \x01(\bR\ftaskRequests\x12\x1b\n" +
 	"\bupgrades\x18\xb4\x01 \x01(\bR\bupgrades\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +

@@ -18,8 +18,8 @@ namespace Welcome { enum { kVersion = 1, kJob = 2, kNode = 3, kNodeIp = 4, kResu
     kInlinePutBudget = 7, kInlinePutMax = 8, kInlineResultMax = 9, kServerVersion = 10, kResumed = 11, kLogDir = 12,
     kAssignment = 13, kStoreCapacity = 14, kPrefix = 15, kChecksKeys = 16, kTls = 17, kMemoryOnly = 18,
     kTraces = 19, kSampleRatio = 20, kEdition = 21, kKeyPromises = 22, kTenant = 23, kActorCalls = 24,
-    kRepeatsWrites = 25, kInherited = 26, kLimits = 120, kKnowsImages = 121, kSecondHolders = 155,
-    kExtendedCalls = 160, kCallControl = 170, kUpgrades = 180, kCountsHandles = 190 }; }
+    kRepeatsWrites = 25, kInherited = 26, kTaskRequests = 27, kLimits = 120, kKnowsImages = 121,
+    kSecondHolders = 155, kExtendedCalls = 160, kCallControl = 170, kUpgrades = 180, kCountsHandles = 190 }; }
 namespace LabelTest { enum { kOp = 1, kKey = 2, kValues = 3 }; }
 namespace Affinity { enum { kKind = 1, kType = 2, kScope = 3, kTests = 4 }; }
 namespace Port { enum { kNumber = 1, kProtocol = 2 }; }

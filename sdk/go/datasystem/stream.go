@@ -136,10 +136,26 @@ func (c *Client) DeleteStream(ctx context.Context, stream string) error {
 
 // DeleteSubscription deletes a subscription that has no consumer, and gives up its unacknowledged elements.
 func (c *Client) DeleteSubscription(ctx context.Context, stream, subscription string) error {
-	_, err := c.streams.done(ctx, func(dst []byte, corr uint64) []byte {
-		return wire.AppendStreamAsk(dst, corr, wire.AskUnsubscribe, []byte(stream), wire.AppendSubscription(nil, subscription))
-	})
+	_, err := c.askSubscription(ctx, wire.AskUnsubscribe, stream, subscription)
 	return err
+}
+
+// SubscriptionLag returns the number of elements that a subscription has not acknowledged.
+func (c *Client) SubscriptionLag(ctx context.Context, stream, subscription string) (uint64, error) {
+	return c.askSubscription(ctx, wire.AskLag, stream, subscription)
+}
+
+func (c *Client) askSubscription(ctx context.Context, what uint8, stream, subscription string) (uint64, error) {
+	return c.streams.done(ctx, func(dst []byte, corr uint64) []byte {
+		return wire.AppendStreamAsk(dst, corr, what, []byte(stream), wire.AppendSubscription(nil, subscription))
+	})
+}
+
+// StreamID returns a number that distinguishes a stream from a deleted one of the same name.
+func (c *Client) StreamID(ctx context.Context, stream string) (uint64, error) {
+	return c.streams.done(ctx, func(dst []byte, corr uint64) []byte {
+		return wire.AppendStreamAsk(dst, corr, wire.AskID, []byte(stream), nil)
+	})
 }
 
 // Producers is the number of nodes on which the stream has producers; 0 if there is no such stream.

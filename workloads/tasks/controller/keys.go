@@ -34,6 +34,7 @@ const (
 	valuePrefix           = "tasks/values/"    // QUEUE DIGEST
 	usePrefix             = "tasks/uses/"      // QUEUE DIGEST: the sequence of the last invocation that needs the value
 	workerPrefix          = "tasks/workers/"   // INSTANCE: the IDs last assigned to the worker
+	feedPrefix            = "tasks/feeds/"     // FEED: the number of its last batch
 	idempotencyPrefix     = "tasks/keys/"      // DIGEST: the IDs started under an idempotency key or request ID
 	sourcePrefix          = "tasks/sources/"   // DIGEST: a prepared environment
 	taskPrefix            = "tasks/i/"         // ID

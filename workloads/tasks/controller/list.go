@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"container/heap"
 	"context"
 	"slices"
@@ -59,8 +58,8 @@ type Search struct {
 // maxScanned limits the invocations that one call of List examines.
 const maxScanned = 100_000
 
-// parallelReads is how many invocations of a page are read at once. Such reads share their round trips.
-const parallelReads = 32
+// maxLoaded is how many invocations of a page are read at once. Such reads share their round trips.
+const maxLoaded = 64
 
 // List returns a page of matching invocations, newest first. The page may be short if matches are rare. next is the first invocation of the
 // next page, or nil on the last page.
@@ -82,7 +81,7 @@ func (c *Controller) List(ctx context.Context, s Search) (found []tasks.View, ne
 	var loaded []*tasks.Invocation
 	for scanned := 0; ; scanned++ {
 		if len(loaded) == 0 {
-			loaded, err = m.load(ctx, c.opt.Records, min(s.Limit+1-len(found), parallelReads), s.Limit+2+scanned)
+			loaded, err = m.load(ctx, c.opt.Records, min(s.Limit+1-len(found), maxLoaded), s.Limit+2+scanned)
 		}
 		if err != nil || len(loaded) == 0 {
 			return found, nil, err
@@ -113,23 +112,67 @@ var merges = sync.Pool{New: func() any { return new(merge) }}
 // load returns the next invocations, up to count. One that has just been deleted is nil.
 func (m *merge) load(ctx context.Context, records durable.Store, count, ahead int) ([]*tasks.Invocation, error) {
 	loaded := make([]*tasks.Invocation, count)
-	var reads errgroup.Group
+	unread := map[tasks.Queue][]unreadInvocation{}
 	for i := range loaded {
 		r, err := m.next(ctx, records, ahead)
 		if len(r.Value) > 0 {
 			err = decode(r, &loaded[i])
 		}
-		if err != nil || r.Key == "" {
-			return loaded[:i], cmp.Or(err, reads.Wait())
+		if err != nil {
+			return nil, err
+		}
+		if r.Key == "" {
+			loaded = loaded[:i]
+			break
 		}
 		if isIndexEntry := len(r.Value) == 0; isIndexEntry {
-			reads.Go(func() error {
-				_, err := read(ctx, records, taskKey(idIn(r.Key)), &loaded[i])
-				return err
-			})
+			id := idIn(r.Key)
+			unread[id.Queue()] = append(unread[id.Queue()], unreadInvocation{taskKey(id), &loaded[i]})
 		}
 	}
+	var reads errgroup.Group
+	for _, ofQueue := range unread {
+		reads.Go(func() error {
+			rest, err := readNeighbors(ctx, records, ofQueue)
+			for _, u := range rest {
+				reads.Go(func() error {
+					_, err := read(ctx, records, u.key, u.into)
+					return err
+				})
+			}
+			return err
+		})
+	}
 	return loaded, reads.Wait()
+}
+
+// unreadInvocation is an invocation that an index entry has named.
+type unreadInvocation struct {
+	key  string
+	into **tasks.Invocation
+}
+
+// readNeighbors reads invocations of one queue, whose keys ascend, as one range. It passes over at most as many others
+// as it is given, and returns the invocations that the range has not reached.
+func readNeighbors(ctx context.Context, records durable.Store, unread []unreadInvocation) ([]unreadInvocation, error) {
+	if len(unread) == 1 {
+		return unread, nil
+	}
+	page, err := records.Range(ctx, unread[0].key, unread[len(unread)-1].key+"\x00", 2*len(unread))
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range page.Records {
+		for ; len(unread) > 0 && unread[0].key <= r.Key; unread = unread[1:] {
+			if unread[0].key != r.Key {
+				continue // it has been deleted
+			}
+			if err := decode(r, unread[0].into); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return unread, nil
 }
 
 // next pops the newest record, and reads only the ranges that may have it. At the end, the record is empty.

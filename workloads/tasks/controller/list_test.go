@@ -87,6 +87,31 @@ func TestAPageCostsWhatItReturns(t *testing.T) {
 	}
 }
 
+func TestNeighborsInOneStateAreReadTogether(t *testing.T) {
+	const limit = 50
+	for _, c := range []struct {
+		name        string
+		every, most int // one task in so many is canceled, and a page takes at most so many requests to the records
+	}{{"all", 1, 2}, {"half", 2, 2}, {"few", 5, limit}} {
+		t.Run(c.name, func(t *testing.T) {
+			s := openCount(t)
+			s.f = s.releasePaused(1, 1)[0]
+			var canceled []tasks.ID
+			for some := range slices.Chunk(s.start(limit*c.every, controller.Start{}), c.every) {
+				s.cancel(some[0])
+				canceled = slices.Insert(canceled, 0, some[0])
+			}
+			var requests []int64 // the meter also counts the controller's background reads, so the least one counts
+			for range 10 {
+				before := s.Meter.ReadRequests.Load()
+				require.Equal(t, canceled, s.page("", tasks.Cancelled, "", limit))
+				requests = append(requests, s.Meter.ReadRequests.Load()-before)
+			}
+			require.LessOrEqual(t, int(slices.Min(requests)), c.most)
+		})
+	}
+}
+
 func TestAnOldReadyTaskIsListedWithoutReadingTheLaterOnes(t *testing.T) {
 	s := openCount(t)
 	s.f = s.releasePaused(1, 1)[0]

@@ -307,6 +307,7 @@ func TestOnlyAValueThatNoStartHasUsedOutlastsAShortRetention(t *testing.T) {
 
 func TestAMovedTaskThatAnEarlierReleaseEndedExpires(t *testing.T) {
 	s := openCount(t)
+	s.owner().CollectGarbage() // only the next owner's search at its start may find the moved task
 	ids := s.start(1, controller.Start{Delay: 1e8})
 	s.declare("newer", "")
 	_, err := s.owner().Move(t.Context(), tasks.Move{IDs: ids, Force: true})

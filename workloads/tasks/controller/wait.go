@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -102,6 +103,17 @@ func (ws *waiters) skipRemote(cat *Catalog, w *waiter, ids []tasks.ID) {
 // offerStored offers the stored invocations to a waiter. ids must be sorted. Invocations that were started together are adjacent, and cost
 // one read.
 func (ws *waiters) offerStored(ctx context.Context, records durable.Store, w *waiter, ids []tasks.ID) error {
+	if len(ids) == 1 { // a range costs an iterator and a snapshot
+		var v *tasks.Invocation
+		found, err := read(ctx, records, taskKey(ids[0]), &v)
+		if !found {
+			return cmp.Or(err, tasks.About(ids[0], tasks.ErrNoInvocation))
+		}
+		ws.mu.Lock()
+		defer ws.mu.Unlock()
+		w.offer(v)
+		return nil
+	}
 	for limit := len(ids); len(ids) > 0; {
 		page, err := records.Range(ctx, taskKey(ids[0]), taskKey(ids[len(ids)-1])+"\x00", limit)
 		if err != nil {

@@ -14,6 +14,9 @@ type Meter struct {
 	Reads   atomic.Int64 // requests, plus the records that ranges returned
 	Commits atomic.Int64
 	Written atomic.Int64 // bytes
+
+	ReadRequests atomic.Int64 // calls of Get and Range
+
 	// FailAt is the value of Commits from which all transactions fail, which stops their controllers. 0 means never.
 	FailAt atomic.Int64
 }
@@ -21,6 +24,7 @@ type Meter struct {
 // Get implements durable.Store.
 func (m *Meter) Get(ctx context.Context, key string) (durable.Record, bool, error) {
 	m.Reads.Add(1)
+	m.ReadRequests.Add(1)
 	return m.Store.Get(ctx, key)
 }
 
@@ -28,6 +32,7 @@ func (m *Meter) Get(ctx context.Context, key string) (durable.Record, bool, erro
 func (m *Meter) Range(ctx context.Context, from, to string, limit int) (durable.Page, error) {
 	page, err := m.Store.Range(ctx, from, to, limit)
 	m.Reads.Add(int64(1 + len(page.Records)))
+	m.ReadRequests.Add(1)
 	return page, err
 }
 

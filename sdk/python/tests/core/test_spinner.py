@@ -39,3 +39,19 @@ def test_other_threads_are_not_kept_waiting(yields, monkeypatch):
     monkeypatch.setattr(spinner._thread, "_count", lambda: 2)
     spinner.Spinner().spin(None)
     assert not yields
+
+
+@pytest.mark.parametrize(
+    ("overshoot", "recovers"), [(spinner.LATE / 2, True), (spinner.LATE * 20, False)], ids=["slow", "lost core"]
+)
+def test_after_many_misses_one_in_ten_is_forgiven_unless_the_core_was_lost(yields, monkeypatch, overshoot, recovers):
+    hit, miss = [0, 0], [0, spinner.MOMENT + overshoot]  # the clock's readings in a spin
+    readings = iter(miss * 6 + (hit * 9 + miss) * 1000)
+    monkeypatch.setattr(spinner, "perf_counter", lambda: next(readings))
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        theirs.send(b"x")
+        one = spinner.Spinner()
+        for _ in range(10_000):
+            one.spin(ours)
+    assert len(yields) > 5000 if recovers else len(yields) < 200

@@ -61,3 +61,21 @@ assert written_pages.of_workers(workers) == []
 def test_a_spare_copies_the_pages_that_all_workers_have_written():
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     subprocess.run([sys.executable, "-c", PROGRAM], env=environment, check=True, timeout=60)
+
+
+GAPS = """
+import mmap
+from yr._worker import written_pages
+
+old = [bytes(300) for _ in range(5000)]
+del old[::25]  # leaves 200 gaps, each on another page
+written_pages.minimize()
+new = [bytes(300) for _ in range(100)]
+pages = {id(block) // mmap.PAGESIZE for block in new}
+assert len(pages) < 25, len(pages)
+"""
+
+
+def test_new_objects_lie_close_together():
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    subprocess.run([sys.executable, "-c", GAPS], env=environment, check=True, timeout=60)

@@ -64,6 +64,11 @@ def is_active() -> bool:
     return _current() is not None
 
 
+def has_rules() -> bool:
+    """Return whether the calling code's requests get keys, or ``check_caller`` may object to them."""
+    return bool(thread_check) or context.is_below_actors or is_active()
+
+
 def note_change() -> None:
     """Have the method count as one that changed something, so that a call with its key does not run again."""
     if scope := _current():

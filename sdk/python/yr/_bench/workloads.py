@@ -21,6 +21,7 @@ SMALL = 1024
 LARGE = 100_000_000
 INSTANCES = 100
 MANY = 10_000
+ROUND_SECONDS = 2  # after which a round of single instances ends early
 
 
 def percentile(values: Sequence[float], share: float) -> float:
@@ -289,7 +290,7 @@ def many_references(target: Target, size: Size) -> Iterator[Round]:
 
 
 def create_one(target: Target, size: Size, pause: float = 0) -> Iterator[Round]:
-    """An instance, created, called once and awaited, then the next after ``pause`` seconds."""
+    """An instance, created, called once and awaited, then the next after ``pause`` seconds. Slow peers make fewer."""
     count = size.of(20, 3)
     while True:
         times, handles = [], []
@@ -300,6 +301,8 @@ def create_one(target: Target, size: Size, pause: float = 0) -> Iterator[Round]:
             times.append(time.perf_counter() - began)
             handles.append(handle)
             time.sleep(pause)
+            if len(times) >= 3 and sum(times) > ROUND_SECONDS:
+                break
         for handle in handles:
             target.retire(handle)
         yield {"p50": statistics.median(times) * 1e3, "p50.floor": floors.fork(20) * 1e3}

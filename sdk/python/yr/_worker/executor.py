@@ -41,6 +41,7 @@ class Serial:
         self._session = runtime.session
         self._tasks = tasks
         self._page = page
+        self._run = tasks.run
         self._unsent = UnsentResults(runtime.session, page)
         self._running: tuple | None = None  # the task
         self._last_cancelled = b""  # the ID of the last task that was marked as running when its CANCEL came
@@ -56,7 +57,7 @@ class Serial:
     def start_pending(self) -> None:
         """hot: run what was delivered, until nothing is left."""
         session, tasks, page = self._session, self._tasks, self._page
-        pending, out, run = session.tasks, session.out, tasks.run
+        pending, out, run = session.tasks, session.out, self._run
         since = 0.0
         while pending:
             try:
@@ -142,7 +143,7 @@ class Serial:
 
         Also in threads that the task started: it will wait for them sooner or later.
         """
-        if self._running is None:
+        if not self.running():
             yield
             return
         out = self._session.out

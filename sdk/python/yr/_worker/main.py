@@ -90,7 +90,7 @@ class Worker:
             from yr._programs import release as _release
 
             _release.prepare_worker(assignment["options"] or {})
-        self.tasks = Tasks(self.runtime, assignment)
+        self.tasks = Tasks(self.runtime, assignment, self._page)
         if variable_is_on("YR_DEBUG"):  # InvokeOptions.debug
             from yr.debugger import under_debugger
 
@@ -149,6 +149,7 @@ class Worker:
         session = self.session
         tasks, pending, start = self.tasks, session.tasks, self.executor.start_pending
         can_start = getattr(self.executor, "can_start", pending.__len__)
+        wait = getattr(self.executor, "wait", session.wait)
 
         def due() -> bool:
             return bool(pending and can_start()) or self._stopping is not None or tasks.fatal
@@ -162,7 +163,10 @@ class Worker:
                         break
                     if lends and (main := getattr(type(tasks.instance), "__yr_main__", None)):
                         return main
-                session.wait(due, _FOREVER)
+                    if tasks.successor:
+                        self.executor, tasks.successor = tasks.successor, None
+                        start, wait = self.executor.start_pending, self.executor.wait
+                wait(due, _FOREVER)
             except BaseException as e:  # of a signal handler that user code has left behind
                 self.executor.interrupted(e)
                 if not isinstance(e, Exception):

@@ -51,8 +51,10 @@ _SHORT_LISTS = range(0x91, 0xA0)  # how MessagePack begins 1 to 15 arguments
 class Tasks:
     """What every executor needs: the code, the instance, and the way results leave."""
 
-    def __init__(self, runtime: Runtime, assignment: dict) -> None:
+    def __init__(self, runtime: Runtime, assignment: dict, page: memoryview) -> None:
         self.runtime = runtime
+        self.page = page  # the progress page, which the agent reads
+        self.successor: Any = None  # an executor that takes over when the running task has ended
         self.out = runtime.session.out
         self.decode_argument: Callable[[Any], Any] = runtime.decode_value  # for those that are objects
         self.instance: Any = None

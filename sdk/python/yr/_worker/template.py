@@ -68,6 +68,7 @@ _THREAD_SETTERS = {
     "": ["flexiblas_set_num_threads", "omp_set_num_threads"],
 }
 
+_MT19937_WORDS = 624  # the state of numpy's global generator
 _THREADS_STARTED = 75  # exit code: a preloaded library started threads; run without preloading
 
 
@@ -81,6 +82,7 @@ def main() -> NoReturn:
     for fd in kept:
         os.set_inheritable(fd, False)
     _write("/proc/self/comm", "yr-template")
+    _set_up_for_workers()
 
     gc.disable()  # one collection follows the imports, in _freeze
     from yr._worker import main as worker
@@ -147,6 +149,8 @@ class _Template:
             if _threads() > 1:
                 os._exit(_THREADS_STARTED)
             _freeze()
+            if not self._preload:
+                written_pages.minimize()  # it takes milliseconds, and the next import would undo it
 
     def _fork(self, orders: list[dict[str, Any]]) -> dict[str, Any] | None:
         """Fork one worker for each order; returns its order, but only in a worker.
@@ -217,6 +221,14 @@ class _Template:
             os._exit(0)  # the daemon is gone
 
 
+def _set_up_for_workers() -> None:
+    """Make the settings that all workers share. After the fork, each worker would copy the pages of this code."""
+    sys.stdout.reconfigure(line_buffering=True, write_through=False)
+    sys.stderr.reconfigure(line_buffering=True, write_through=False)
+    _default_signals()
+    faulthandler.enable()
+
+
 def _become(order: dict[str, Any]) -> None:
     """Turn a fresh copy of the template into the worker that ``order`` describes."""
     os.setsid()  # a group of its own: the daemon kills the worker with all its children
@@ -224,10 +236,6 @@ def _become(order: dict[str, Any]) -> None:
     _entitle(order["title"])
     _redirect(order["out"], 1)
     _redirect(order["err"], 2)
-    sys.stdout.reconfigure(line_buffering=True, write_through=False)
-    sys.stderr.reconfigure(line_buffering=True, write_through=False)
-    _default_signals()
-    faulthandler.enable()
 
     os.environ.update(order["env"])
     _widen_numpy()
@@ -235,11 +243,18 @@ def _become(order: dict[str, Any]) -> None:
     sys.path[:0] = order["paths"] or []
     sys.argv[:] = ["yr-worker", order["worker"]]
 
-    # The module random seeds itself after a fork.
-    numpy_random = sys.modules.get("numpy.random")
-    if numpy_random is not None:
-        numpy_random.seed()  # the legacy global generator; default_rng() asks the kernel each time
+    _seed_numpy()  # the module random seeds itself after a fork
     gc.enable()
+
+
+def _seed_numpy() -> None:
+    """Give numpy's global generator a random state. ``seed()`` does the same, but touches 90 more pages."""
+    if numpy_random := sys.modules.get("numpy.random"):
+        state = memoryview(os.urandom(4 * _MT19937_WORDS)).cast("I")
+        try:
+            numpy_random.set_state(("MT19937", state, _MT19937_WORDS))
+        except (TypeError, ValueError):  # a preloaded module has chosen another algorithm
+            numpy_random.seed()
 
 
 def _widen_numpy() -> None:

@@ -10,13 +10,14 @@ import dis
 import inspect
 import sys
 from collections.abc import Iterator
-from types import CodeType
+from types import CodeType, GetSetDescriptorType
 from typing import Any, ClassVar, Protocol
 
 from yr._base import deferred
 
 _SUPER = "__yr_super__"  # what methods that say ``super(Name, self)`` call in its place
 _PARTS = ("__func__", "__wrapped__", "func", "fget", "fset", "fdel")  # where members of a class keep their functions
+_WITHOUT_PARTS = (str, type(None), GetSetDescriptorType)  # every class has such members, and getattr_static is slow
 
 
 class _Owner(Protocol):
@@ -118,7 +119,7 @@ def _functions(member: Any) -> Iterator[Any]:
     pending, seen = [member], set()
     while pending:
         part = pending.pop()
-        if id(part) in seen or isinstance(part, (type, ClassName)):
+        if id(part) in seen or isinstance(part, (type, ClassName)) or type(part) in _WITHOUT_PARTS:
             continue
         seen.add(id(part))
         if inspect.isfunction(part):

@@ -69,8 +69,9 @@ class ClassDescriptor:
         groups: dict[str, str] = {}
         docstrings: dict[str, str | None] = {}
         is_async = False
+        only_of_object = set(vars(object)).difference(*map(vars, user_class.__mro__[:-1]))  # getattr_static is slow
         for name in dir(user_class):
-            if name in _NOT_METHODS:
+            if name in _NOT_METHODS or name in only_of_object:
                 continue
             attribute = inspect.getattr_static(user_class, name)
             function = attribute.__func__ if isinstance(attribute, (staticmethod, classmethod)) else attribute

@@ -25,8 +25,9 @@ WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"
     13: ("assignment", "y"), 14: ("store_capacity", "u"), 15: ("prefix", "s"), 16: ("checks_keys", "b"),
     17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 21: ("edition", "s"),
     22: ("key_promises", "b"), 23: ("tenant", "s"), 24: ("actor_calls", "b"), 25: ("repeats_writes", "b"),
-    26: ("inherited", HELLO), 120: ("limits", "b"), 121: ("knows_images", "b"), 155: ("second_holders", "b"),
-    160: ("extended_calls", "b"), 170: ("call_control", "b"), 180: ("upgrades", "b"), 190: ("counts_handles", "b")}
+    26: ("inherited", HELLO), 27: ("task_requests", "b"), 120: ("limits", "b"), 121: ("knows_images", "b"),
+    155: ("second_holders", "b"), 160: ("extended_calls", "b"), 170: ("call_control", "b"), 180: ("upgrades", "b"),
+    190: ("counts_handles", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}
 AFFINITY: dict[int, Any] = {1: ("kind", "u"), 2: ("type", "u"), 3: ("scope", "u"), 4: ("tests", [LABEL_TEST])}
 PORT: dict[int, Any] = {1: ("number", "u"), 2: ("protocol", "s")}

@@ -167,7 +167,7 @@ class Inbox:
                 out.append(wire.taken(items.id, wire.TAKES_ALL))
         if session.referred:
             out.append(keyframes.key_names(session.number(), keyframes.REFER, list(session.referred)))
-        out.extend(list(session.renewals.values()))
+        out.extend([make_frame() for make_frame in list(session.renewals.values())])
         out.extend(list(session.requests.values()))
         for say in self.say_also:
             say(out)

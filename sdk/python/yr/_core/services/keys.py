@@ -228,7 +228,7 @@ class Keys:
 
     def renew_on_resume(self, renewal: dict[str, Any]) -> None:
         """Have a resumed session send a lock's ``KeyUpdate``, so that the new daemon goes on renewing the lock."""
-        self._session.renewals[renewal["value"]] = self._unawaited({"update": renewal})
+        self._session.renewals[renewal["value"]] = lambda: self._unawaited({"update": renewal})
 
     def stop_renewing(self, key: bytes, value: bytes) -> None:
         """Have the node stop renewing a lock. This never waits: the frame leaves with the next flush."""

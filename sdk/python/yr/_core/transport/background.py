@@ -68,6 +68,7 @@ def run(session: Served) -> None:
     quiet = idle = 0
     reads = sends = -1
     busy = None
+    is_new = True  # this thread has had nothing to do yet
     while not session.closed and not session.dead:
         if session.leave is not None:
             return session.leave()
@@ -81,6 +82,7 @@ def run(session: Served) -> None:
             quiet = 0
         sends = session._sends
         again = session.housekeeping()
+        is_new = is_new and not (again or session._armed)
         if session._armed:
             quiet += 1
             if quiet <= ARMED_ROUNDS:
@@ -101,10 +103,12 @@ def run(session: Served) -> None:
         elif session.is_worker and now_busy is None:
             idle += 1
             if idle > PARK_AFTER and not session.dropped:
-                session._parked = True
-                _sleep(session, poller, wake, None)
-                session._parked = False
+                _park(session, poller, wake, None)
                 idle = 0
+            elif is_new and idle > 1 and not session.dropped:
+                # The ticks of many new workers would slow the start of the others, so one sleep replaces them.
+                is_new = False
+                idle = 0 if _park(session, poller, wake, PARK_AFTER * TICK_MS) else PARK_AFTER
             else:
                 _sleep(session, poller, wake, TICK_MS)
         else:
@@ -133,9 +137,21 @@ def _listen(session: Served, poller: select.poll, wake: int, timeout: int) -> No
             session.poll()
 
 
-def _sleep(session: Served, poller: select.poll, wake: int, timeout: object) -> None:
-    if poller.poll(timeout):
+def _park(session: Served, poller: select.poll, wake: int, timeout: int | None) -> bool:
+    """Sleep until the worker's next task starts. Return false if the timeout came first."""
+    session._parked = True
+    is_starting = not session.reading() or session.busy() is not None  # that task has not seen the flag
+    is_woken = is_starting or _sleep(session, poller, wake, timeout)
+    session._parked = False
+    return is_woken
+
+
+def _sleep(session: Served, poller: select.poll, wake: int, timeout: int | None) -> bool:
+    """Return whether another thread has ended the sleep."""
+    is_woken = bool(poller.poll(timeout))
+    if is_woken:
         _drain(session, wake)
+    return is_woken
 
 
 def _drain(session: Served, wake: int) -> None:

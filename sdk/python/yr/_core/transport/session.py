@@ -22,7 +22,7 @@ import socket
 import threading
 import time
 from collections import deque
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple
 
 from yr._base.backoff import Backoff
 from yr._base.origin import ours
@@ -62,6 +62,12 @@ def _readable(sock: socket.socket, timeout: float) -> bool:
     return bool(poller.poll(max(1, timeout * 1000)))
 
 
+class _Observer(NamedTuple):
+    """Stands among the sleeping waiters for a thread that does not want the turn to read."""
+
+    wake: Callable[[], None]
+
+
 class Session(Incoming):
     """The frames of one session. Created by :meth:`open`; all methods may be called from any thread."""
 
@@ -81,10 +87,11 @@ class Session(Incoming):
         self.begun: dict = {}  # corr -> (id, value) of answers about keys of which a part has come
         self.coming: set[int] = set()  # corr of those whose values, the node has said, are still on their way
         self.referred: set = set()  # keys to which this session refers; a restarted daemon must be told
-        self.renewals: dict[bytes, bytes] = {}  # a lock's value -> the frame that has a restarted daemon renew it
+        self.renewals: dict[bytes, Callable[[], bytes]] = {}  # a lock's value -> its frame for a restarted daemon
         self.out: list = []  # frames to be written; append and slicing are atomic
         self.credit = 1
         self.on_lost: Callable[[str], None] = lambda text: None  # the session cannot be resumed
+        self.on_interrupted: list[Callable[[], None]] = []  # the connection has broken, is back, or has ended for good
         self.on_resumed: Callable[[list], None] = lambda frames: None  # adds what a new daemon must be told
         self.gather: Callable[[], None] = lambda: None  # puts what others hold back into out
         self.housekeeping: Callable[[], bool] = lambda: False  # true: call again at once
@@ -417,6 +424,10 @@ class Session(Incoming):
                 self._wake_one()
             objects.remove_watch(waiter)
 
+    def after_reads(self, condition: Callable[[], bool], wake: Callable[[], None]) -> None:
+        """From now on, have each thread that has read call ``wake`` if ``condition()`` holds."""
+        self._conditions[_Observer(wake)] = condition
+
     def wait_credit(self) -> None:
         """Wait until an eighth of the credit is free again: fewer would mean a read for each call."""
         calls = self.calls
@@ -437,6 +448,8 @@ class Session(Incoming):
     def _wake_all(self) -> None:
         for waiter in list(self._sleepers):
             waiter.wake()
+        for wake in self.on_interrupted:
+            wake()
 
     # ---- requests
 

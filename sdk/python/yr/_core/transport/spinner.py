@@ -9,14 +9,15 @@ from time import perf_counter
 from typing import Any
 
 MOMENT = 0.0004  # seconds
+LATE = 0.0001  # a spin that ends so much after its time has lost its core to another process
 MAX_PENALTY = 4096  # waits without spinning, after a miss
 
 
 class Spinner:
-    """Spins only while that helps. After each miss (a slow response or a busy machine) it skips more waits."""
+    """Spins only while that helps. After each miss it skips more waits; pkg/socket/spinner.go has the reasons."""
 
     def __init__(self) -> None:
-        self._skip = self._penalty = 0
+        self._skip = self._busy_penalty = self._slow_penalty = 0
 
     def spin(self, sock: Any) -> None:
         """hot: return when the socket is readable or the time is up. It may be interrupted anywhere."""
@@ -30,9 +31,14 @@ class Spinner:
         limit = perf_counter() + MOMENT
         while True:
             sched_yield()  # the responding process may need this core
-            if perf_counter() > limit:
-                self._skip = self._penalty = min(4 * self._penalty + 1, MAX_PENALTY)
+            over = perf_counter() - limit
+            if over > LATE:
+                self._skip = self._busy_penalty = min(4 * self._busy_penalty + 1, MAX_PENALTY)
+                return
+            if over > 0:
+                self._skip = self._slow_penalty = min(4 * self._slow_penalty + 1, MAX_PENALTY)
                 return
             if poller.poll(0):
-                self._penalty -= (self._penalty + 15) // 16
+                self._busy_penalty -= (self._busy_penalty + 15) // 16
+                self._slow_penalty //= 2
                 return

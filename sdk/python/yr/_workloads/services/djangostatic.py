@@ -6,8 +6,10 @@ import asyncio
 import mimetypes
 import os
 import sys
+from collections.abc import Iterator
+from http import HTTPStatus
 from importlib import import_module
-from typing import Any, Callable
+from typing import Any, BinaryIO, Callable
 
 App = Callable[..., Any]
 
@@ -15,7 +17,7 @@ CHUNK = 256 << 10
 _SERVERS = ("whitenoise", "servestatic")  # packages with which a project serves them itself
 
 
-def wrap(app: App) -> App:
+def wrap(app: App, is_wsgi: bool) -> App:
     """Serve the files below ``STATIC_URL``, if the process has a project with ``django.contrib.staticfiles``."""
     apps = getattr(sys.modules.get("django.apps"), "apps", None)
     if apps is None or not apps.ready or not apps.is_installed("django.contrib.staticfiles"):
@@ -30,15 +32,24 @@ def wrap(app: App) -> App:
         return app
     url = url.removeprefix((settings.FORCE_SCRIPT_NAME or "").rstrip("/"))
 
-    async def serve(scope: dict[str, Any], receive: Any, send: Any) -> None:
+    def name_in(scope: dict[str, Any]) -> str:
         if scope.get("method") in ("GET", "HEAD") and scope["path"].startswith(below := scope["root_path"] + url):
-            file = await asyncio.to_thread(_find, scope["path"][len(below) :], settings.STATIC_ROOT)
-            if file:
-                await _send(file, scope, send)
-                return
-        await app(scope, receive, send)
+            return str(scope["path"][len(below) :])
+        return ""
 
-    return serve
+    async def serve_asgi(scope: dict[str, Any], receive: Any, send: Any) -> None:
+        if (name := name_in(scope)) and (file := await asyncio.to_thread(_find, name, settings.STATIC_ROOT)):
+            await _send(file, scope, send)
+        else:
+            await app(scope, receive, send)
+
+    def serve_wsgi(environ: dict[str, Any], start_response: Any) -> Any:
+        scope = environ["asgi.scope"]
+        if (name := name_in(scope)) and (file := _find(name, settings.STATIC_ROOT)):
+            return _read(file, scope, start_response)
+        return app(environ, start_response)
+
+    return serve_wsgi if is_wsgi else serve_asgi
 
 
 def _is_local(url: str) -> bool:
@@ -67,17 +78,32 @@ def _find(name: str, collected: str | None) -> str | None:
     return found if found and os.path.isfile(found) else None
 
 
+def _head(file: BinaryIO, scope: dict[str, Any]) -> tuple[HTTPStatus, list[tuple[str, str]]]:
+    stat = os.fstat(file.fileno())
+    tag = f'"{stat.st_mtime_ns:x}-{stat.st_size:x}"'
+    headers = [("etag", tag), ("cache-control", "no-cache")]
+    if (b"if-none-match", tag.encode()) in scope["headers"]:
+        return HTTPStatus.NOT_MODIFIED, headers
+    kind, packed = mimetypes.guess_type(file.name)
+    kind = kind if kind and not packed else "application/octet-stream"
+    return HTTPStatus.OK, [*headers, ("content-type", kind), ("content-length", str(stat.st_size))]
+
+
 async def _send(path: str, scope: dict[str, Any], send: Any) -> None:
     with open(path, "rb") as file:
-        stat = os.fstat(file.fileno())
-        tag = f'"{stat.st_mtime_ns:x}-{stat.st_size:x}"'.encode()
-        known = (b"if-none-match", tag) in scope["headers"]
-        headers = [(b"etag", tag), (b"cache-control", b"no-cache")]
-        if not known:
-            kind, packed = mimetypes.guess_type(path)
-            kind = kind if kind and not packed else "application/octet-stream"
-            headers += [(b"content-type", kind.encode()), (b"content-length", b"%d" % stat.st_size)]
-        await send({"type": "http.response.start", "status": 304 if known else 200, "headers": headers})
-        while not known and scope["method"] == "GET" and (chunk := await asyncio.to_thread(file.read, CHUNK)):
+        status, headers = _head(file, scope)
+        encoded = [(name.encode(), value.encode()) for name, value in headers]
+        await send({"type": "http.response.start", "status": status.value, "headers": encoded})
+        has_body = status == HTTPStatus.OK and scope["method"] == "GET"
+        while has_body and (chunk := await asyncio.to_thread(file.read, CHUNK)):
             await send({"type": "http.response.body", "body": chunk, "more_body": True})
     await send({"type": "http.response.body"})
+
+
+def _read(path: str, scope: dict[str, Any], start_response: Any) -> Iterator[bytes]:
+    with open(path, "rb") as file:
+        status, headers = _head(file, scope)
+        start_response(f"{status.value} {status.phrase}", headers)
+        has_body = status == HTTPStatus.OK and scope["method"] == "GET"
+        while has_body and (chunk := file.read(CHUNK)):
+            yield chunk

@@ -22,6 +22,82 @@ _SIZES = struct.Struct("<II")
 _size = struct.Struct("<I").pack
 _END = _size(0)
 
+ERROR_TEXT = b"Internal Server Error"
+ERROR_HEADERS = (b"content-type", b"text/plain; charset=utf-8"), (b"content-length", b"%d" % len(ERROR_TEXT))
+
+
+def decode_request(data: bytes, state: dict[str, Any]) -> tuple[Message, bytes, bytes, bytes] | None:
+    """hot: return a request's scope, its body and the daemon's two fields, or ``None`` if it is incomplete.
+
+    Raises:
+        ValueError: the request is too large or malformed.
+    """
+    if len(data) < _SIZES.size:
+        return None
+    head_size, body_size = _SIZES.unpack_from(data)
+    body_at = _SIZES.size + head_size
+    if body_at + body_size > MAX_REQUEST:
+        raise ValueError("the request is too large")
+    if len(data) < body_at + body_size:
+        return None
+    method, path, query, origin, request, *fields = data[_SIZES.size : body_at].split(b"\n")
+    scope = {
+        "type": "http",
+        "asgi": {"version": "3.0", "spec_version": "2.3"},
+        "http_version": "1.1",
+        "scheme": "http",
+        "method": method.decode(),
+        "path": unquote(path.decode()),
+        "raw_path": path,
+        "query_string": query,
+        "headers": list(zip(fields[::2], fields[1::2])),
+        "state": state.copy(),
+    }
+    return scope, data[body_at:], origin, request
+
+
+class Encoder:
+    """Turns one response into chunks, and checks it."""
+
+    started = False
+    disconnected = False  # nobody reads the rest of the response; disconnects.is_disconnected reads this
+    bodiless = False  # the response's body is dropped
+    head = b""  # the response's head, while it waits to be written together with the body
+    remaining: int | None = None  # of the content length
+
+    def start(self, status: int, headers: Any) -> None:
+        """hot: encode the head."""
+        fields, length = [b"%d" % status], None
+        for name, value in headers:
+            fields += name, value
+            if name.lower() == b"content-length":
+                length = int(value)
+        head = b"\n".join(fields)
+        if head.count(b"\n") >= len(fields) or not 200 <= status < 600:
+            raise RuntimeError(f"the response has a line break in a header, or its status {status} is invalid")
+        self.started, self.remaining, self.head = True, length, _size(len(head)) + head
+        self.bodiless = self.bodiless or status in (204, 304)
+
+    def encode(self, body: bytes, more: bool) -> tuple[bytes, bool]:
+        """hot: return the bytes to write for a part of the body, and whether they complete the response."""
+        last = not more
+        if self.bodiless:
+            body, last = b"", True
+            if more and self.remaining is None:  # the stream may be endless
+                self.disconnect()
+        elif self.remaining is not None:
+            self.remaining -= len(body)
+            if self.remaining < 0 or (last and self.remaining):
+                raise RuntimeError("the size of the response differs from its Content-Length")
+            last = not self.remaining
+        data = b"".join((self.head, _size(len(body)) if body else b"", body, _END if last else b""))
+        self.head = b""
+        return data, last
+
+    def disconnect(self) -> None:
+        """Record that nobody reads the rest of the response."""
+        self.disconnected = True
+
 
 async def listen(listener: socket.socket, app: App, server: Any) -> None:
     """Accept connections on behalf of a started uvicorn server, which includes them in its graceful shutdown."""
@@ -75,49 +151,35 @@ class Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """hot: start the application once the request is complete."""
-        data = self._partial = self._partial + data
-        if len(data) < _SIZES.size:
-            return
-        head_size, body_size = _SIZES.unpack_from(data)
-        body_at = _SIZES.size + head_size
-        if body_at + body_size > MAX_REQUEST or self.exchange:
+        self._partial += data
+        try:
+            decoded = decode_request(self._partial, self._state)
+        except ValueError:
             self.transport.abort()
             return
-        if len(data) < body_at + body_size:
+        if self.exchange:
+            self.transport.abort()
+            return
+        if decoded is None:
             return
         self._partial = b""
-        method, path, query, origin, request, *fields = data[_SIZES.size : body_at].split(b"\n")
-        scope = {
-            "type": "http",
-            "asgi": {"version": "3.0", "spec_version": "2.3"},
-            "http_version": "1.1",
-            "scheme": "http",
-            "method": method.decode(),
-            "path": unquote(path.decode()),
-            "raw_path": path,
-            "query_string": query,
-            "headers": list(zip(fields[::2], fields[1::2])),
-            "state": self._state.copy(),
-        }
-        exchange = self.exchange = Exchange(self, data[body_at:], method == b"HEAD")
+        scope, body, origin, request = decoded
+        exchange = self.exchange = Exchange(self, body, scope["method"] == "HEAD")
         exchange.task = self.loop.create_task(exchange.run(scope, origin, request))
         self.tasks.add(exchange.task)
 
 
-class Exchange:
+class Exchange(Encoder):
     """The ``receive`` and ``send`` of one request."""
 
     task: asyncio.Task[None]
-    disconnected = False  # read by disconnects.is_disconnected
-    _started = _complete = False
-    _head = b""  # the response's head, while it waits to be written together with the body
-    _remaining: int | None = None  # of the content length
+    _complete = False
     _over: asyncio.Event | None = None  # exists once receive has had to wait
 
     def __init__(self, connection: Connection, body: bytes, bodiless: bool) -> None:
         self._connection = connection
         self._body: bytes | None = body
-        self._bodiless = bodiless  # the response's body is dropped
+        self.bodiless = bodiless
 
     async def run(self, scope: Message, origin: bytes, request: bytes) -> None:
         """Call the application. If it fails, respond with status 500 or break off the response."""
@@ -127,11 +189,9 @@ class Exchange:
                 raise RuntimeError("the application returned without completing its response")
         except BaseException:
             logging.getLogger("uvicorn.error").exception("Exception in ASGI application")
-            if not self._started:
-                text = b"Internal Server Error"
-                headers = [(b"content-type", b"text/plain; charset=utf-8"), (b"content-length", b"%d" % len(text))]
-                await self.send({"type": "http.response.start", "status": 500, "headers": headers})
-                await self.send({"type": "http.response.body", "body": text})
+            if not self.started:
+                await self.send({"type": "http.response.start", "status": 500, "headers": ERROR_HEADERS})
+                await self.send({"type": "http.response.body", "body": ERROR_TEXT})
             elif self._connection.exchange is self:
                 self._flush_head()
                 self._connection.transport.close()
@@ -162,51 +222,29 @@ class Exchange:
         if self.disconnected:
             return
         kind = message["type"]
-        if kind == "http.response.start" and not self._started:
-            self._start(message["status"], message.get("headers", ()))
-        elif kind == "http.response.body" and self._started and not self._complete:
+        if kind == "http.response.start" and not self.started:
+            self.start(message["status"], message.get("headers", ()))
+            if self.remaining is None:
+                self._flush_head()
+            else:
+                connection.loop.call_soon(self._flush_head)
+        elif kind == "http.response.body" and self.started and not self._complete:
             self._write_body(message.get("body", b""), message.get("more_body", False))
         else:
             raise RuntimeError(f"the ASGI message {kind!r} is not valid at this point of the response")
 
-    def _start(self, status: int, headers: Any) -> None:
-        fields, length = [b"%d" % status], None
-        for name, value in headers:
-            fields += name, value
-            if name.lower() == b"content-length":
-                length = int(value)
-        head = b"\n".join(fields)
-        if head.count(b"\n") >= len(fields) or not 200 <= status < 600:
-            raise RuntimeError(f"the response has a line break in a header, or its status {status} is invalid")
-        self._started, self._remaining, self._head = True, length, _size(len(head)) + head
-        self._bodiless = self._bodiless or status in (204, 304)
-        if length is None:
-            self._flush_head()
-        else:
-            self._connection.loop.call_soon(self._flush_head)
-
     def _flush_head(self) -> None:
-        if self._head and not self._connection.transport.is_closing():
-            self._connection.transport.write(self._head)
-            self._head = b""
+        if self.head and not self._connection.transport.is_closing():
+            self._connection.transport.write(self.head)
+            self.head = b""
 
     def _write_body(self, body: bytes, more: bool) -> None:
-        connection, last = self._connection, not more
-        if self._bodiless:
-            body, last = b"", True
-            if more and self._remaining is None:  # the stream may be endless
-                self.disconnect()
-        elif self._remaining is not None:
-            self._remaining -= len(body)
-            if self._remaining < 0 or (last and self._remaining):
-                raise RuntimeError("the size of the response differs from its Content-Length")
-            last = not self._remaining
+        connection = self._connection
+        data, last = self.encode(body, more)
         if connection.exchange is self and connection.transport.is_closing():
             self.disconnect()  # a stream that never yields to the loop would keep connection_lost from running
         elif connection.exchange is self:
-            size = _size(len(body)) if body else b""
-            connection.transport.write(b"".join((self._head, size, body, _END if last else b"")))
-            self._head = b""
+            connection.transport.write(data)
             if last:
                 connection.exchange = None
                 if connection.closing:

@@ -7,7 +7,6 @@ from __future__ import annotations
 import _thread
 import contextlib
 import json
-import queue
 import shlex
 import sys
 from collections.abc import Iterator
@@ -16,7 +15,6 @@ from types import ModuleType
 from yr._workloads.services.failure import Failure
 
 _LIBRARIES = ("gevent", "eventlet")
-_THREAD_QUEUE = queue.SimpleQueue
 
 
 class ThreadsPatched(BaseException):
@@ -47,17 +45,6 @@ def refuse_patches(entry: str) -> Iterator[None]:
     if refused:
         problem = f"{entry} lets {refused[0]} patch Python's threads, which only works in a process of its own"
         raise Failure("load", f"{problem}; {_advice(refused[0], entry)}")
-
-
-@contextlib.contextmanager
-def unpatched_queues() -> Iterator[None]:
-    """Let a block create thread pools. ``patch_all(thread=False)`` would give them a queue that wakes no thread."""
-    patched = queue.SimpleQueue
-    vars(queue)["SimpleQueue"] = _THREAD_QUEUE
-    try:
-        yield
-    finally:
-        vars(queue)["SimpleQueue"] = patched
 
 
 def warning(entry: str) -> str:

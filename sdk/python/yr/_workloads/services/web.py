@@ -8,20 +8,21 @@ import importlib
 import importlib.util
 import os
 import socket
-from concurrent.futures import wait
+from concurrent.futures import Future, wait
+from contextlib import nullcontext
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, Callable
 
 from yr._core.process import tracing
-from yr._workloads.services import disconnects, djangostatic, frames, greenlets, wsgi
+from yr._workloads.services import disconnects, djangostatic, frames, wsgi, wsgiframes
 from yr._workloads.services.entries import WSGI
 from yr._workloads.services.failure import Failure, check_reachable, describe_with_location
 from yr._workloads.services.mainthread import MainThread
 
 HEADER = b"x-yr-app"  # "SECRET PREFIX CLIENT"
 REQUEST_HEADER = b"x-yr-request"  # the ID by which the daemon asks whether a request is finished
-ARRIVAL = 0.01  # seconds in which the event loop begins a request that has already been sent
+ARRIVAL = 0.01  # seconds in which the application begins a request that has already been sent
 KEEP_ALIVE = 300  # seconds; longer than the daemon keeps a connection, so that none is closed under a request
 OLDEST_UVICORN = (0, 20)
 BACKLOG = 2048
@@ -51,30 +52,31 @@ def _bind(name: str) -> socket.socket:
     return listener
 
 
+def _trace_of(scope: dict[str, Any]) -> tracing.Scope:
+    return tracing.Scope(tracing.of_traceparent(dict(scope["headers"]).get(b"traceparent", b"")))
+
+
 class Server:
     """Runs uvicorn on the main thread's loop. If uvicorn stops by itself, as on SIGTERM, the process exits."""
 
     def __init__(self, app: Callable[..., Any], interface: str, concurrency: int, main: MainThread) -> None:
         check_reachable()
         self.caller_left: ContextVar[Callable[[], bool] | None] | None = None  # see yr.batching
-        self._running: dict[bytes, asyncio.Event | None] = {}  # by request ID; the event exists once there is a waiter
+        self._running: set[bytes] = set()  # the IDs of requests
+        self._waiters: dict[bytes, Future[None]] = {}  # for the ends of requests, by ID
         try:
-            uvicorn = importlib.import_module("uvicorn")
-            check_uvicorn(uvicorn.__version__)
-            if interface == WSGI:
-                adapt = partial(importlib.import_module("a2wsgi").WSGIMiddleware, workers=concurrency)
-                with greenlets.unpatched_queues():
-                    app = wsgi.wrap(app, adapt)
-            else:
-                app = disconnects.wrap_asgi(app)
-        except ModuleNotFoundError as e:
-            raise Failure("load", f"a web application needs {e.name}; add it to pip, as `yr deploy` does") from None
-        try:
-            self._app = djangostatic.wrap(app)
+            app = djangostatic.wrap(app, interface == WSGI)
         except Exception as e:
             raise Failure(
                 "load", f"Django's settings for static files cannot be used: {describe_with_location(e)}"
             ) from e
+        try:
+            uvicorn = importlib.import_module("uvicorn")
+            check_uvicorn(uvicorn.__version__)
+            self._wsgi = wsgi.Adapter(app, concurrency) if interface == WSGI else None
+        except ModuleNotFoundError as e:
+            raise Failure("load", f"a web application needs {e.name}; add it to pip, as `yr deploy` does") from None
+        self._app = self._wsgi.serve_asgi if self._wsgi else disconnects.wrap_asgi(app)
         self.name, self.frames_name, self.secret = (os.urandom(16).hex() for _ in range(3))
         if "YR_CONTAINER_RUNTIME" in os.environ:
             self.name = self.name[:CONTAINED_NAME]
@@ -97,7 +99,11 @@ class Server:
             if wait([self._serving], STARTED_EVERY).done:
                 logs = f"yr logs {os.environ.get('INSTANCE_ID')}"
                 raise Failure("initializer", f"the startup of the application failed{self._why}; `{logs}` shows why")
-        main.start(frames.listen(_bind(self.frames_name), self._call, self._server)).result()
+        listener = _bind(self.frames_name)
+        if self._wsgi:
+            wsgiframes.Listener(listener.detach(), self._call_in_thread, self._wsgi.threads, self._server)
+        else:
+            main.start(frames.listen(listener, self._call, self._server)).result()
         self._serving.add_done_callback(lambda _: None if self._stopped else main.shut_down())
 
     def stop(self, seconds: int) -> None:
@@ -110,9 +116,12 @@ class Server:
     async def finished(self, request: bytes) -> None:
         """Wait until the application has finished a request."""
         await asyncio.sleep(ARRIVAL)
-        if request in self._running:
-            ended = self._running[request] = self._running[request] or asyncio.Event()
-            await ended.wait()
+        ended = self._waiters[request] = Future()  # before the check, because another thread may end the request
+        try:
+            if request in self._running:
+                await asyncio.shield(asyncio.wrap_future(ended))
+        finally:
+            self._waiters.pop(request, None)
 
     async def _serve(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
         if scope["type"] == "lifespan":
@@ -124,6 +133,35 @@ class Server:
 
     async def _call(self, scope: dict[str, Any], receive: Any, send: Any, origin: bytes, request: bytes) -> None:
         """hot: run a request. ``origin`` and ``request`` are the values of HEADER and REQUEST_HEADER."""
+        self._begin(scope, origin, request)
+        if self.caller_left is not None:
+            self.caller_left.set(partial(disconnects.is_disconnected, send))
+        try:
+            if tracing.on:
+                with _trace_of(scope):
+                    await self._app(scope, receive, send)
+            else:
+                await self._app(scope, receive, send)
+        except disconnects.ClientDisconnected:
+            pass
+        finally:
+            self._end(request)
+
+    def _call_in_thread(
+        self, exchange: wsgiframes.Exchange, scope: dict[str, Any], origin: bytes, request: bytes
+    ) -> None:
+        """hot: do what ``_call`` does, for a frame to a WSGI application."""
+        assert self._wsgi
+        self._begin(scope, origin, request)
+        if self.caller_left is not None:
+            self.caller_left.set(exchange.has_left)
+        try:
+            with _trace_of(scope) if tracing.on else nullcontext():
+                self._wsgi.serve_frame(scope, exchange)
+        finally:
+            self._end(request)
+
+    def _begin(self, scope: dict[str, Any], origin: bytes, request: bytes) -> None:
         secret, _, rest = origin.partition(b" ")
         if not hmac.compare_digest(secret, self.secret.encode()):
             raise PermissionError("a request did not come through the daemon")
@@ -132,20 +170,12 @@ class Server:
         if (b"x-forwarded-proto", b"https") in scope["headers"]:
             scope["scheme"] += "s"
         if request:
-            self._running[request] = None
-        if self.caller_left is not None:
-            self.caller_left.set(partial(disconnects.is_disconnected, send))
-        try:
-            if tracing.on:
-                with tracing.Scope(tracing.of_traceparent(dict(scope["headers"]).get(b"traceparent", b""))):
-                    await self._app(scope, receive, send)
-            else:
-                await self._app(scope, receive, send)
-        except disconnects.ClientDisconnected:
-            pass
-        finally:
-            if ended := self._running.pop(request, None):
-                ended.set()
+            self._running.add(request)
+
+    def _end(self, request: bytes) -> None:
+        self._running.discard(request)
+        if ended := self._waiters.pop(request, None):
+            ended.set_result(None)
 
     async def _lifespan(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
         """Keep the reason of a startup that fails, which uvicorn only logs."""

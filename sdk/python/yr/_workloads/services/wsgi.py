@@ -1,12 +1,16 @@
-"""Makes a WSGI application behind a2wsgi behave as it does on gunicorn."""
+"""Makes a WSGI application behave as it does on gunicorn, whether a request comes through a2wsgi or as a frame."""
 
 from __future__ import annotations
 
+import importlib
+import io
 import os
 from collections.abc import Iterator
 from typing import Any, Callable
 
 from yr._workloads.services.disconnects import App, ClientDisconnected, is_disconnected
+from yr._workloads.services.threads import Threads
+from yr._workloads.services.wsgiframes import Exchange
 
 _GONE = "yr.gone"  # key in an ASGI scope
 
@@ -44,11 +48,8 @@ class _Response:
         self.send_head()(chunk)
 
 
-def wrap(app: App, adapt: Callable[[App], App]) -> App:
-    """Return an ASGI application. ``adapt`` wraps WSGI as ASGI.
-
-    After a disconnect, the response is closed at its next chunk, and reading the upload fails.
-    """
+def normalize(app: App) -> App:
+    """Return a generator function that starts its response once, and closes it at the next chunk after a disconnect."""
 
     def respond(environ: dict[str, Any], start_response: Any) -> Iterator[bytes]:
         gone = environ["asgi.scope"][_GONE]
@@ -66,20 +67,41 @@ def wrap(app: App, adapt: Callable[[App], App]) -> App:
             if hasattr(body, "close"):
                 body.close()
 
-    adapted = adapt(respond)
-    allowed = {name.strip() for name in os.environb.get(b"YR_UNDERSCORE_HEADERS", b"").lower().split(b",")}
+    return respond
 
-    async def serve(scope: dict[str, Any], receive: Any, send: Any) -> None:
+
+class Adapter:
+    """Runs a WSGI application in at most ``concurrency`` threads, which both kinds of requests share."""
+
+    def __init__(self, app: App, concurrency: int) -> None:
+        a2wsgi = importlib.import_module("a2wsgi.wsgi")
+        self.threads = Threads(concurrency)
+        self._app = normalize(app)
+        self._build_environ = a2wsgi.build_environ
+        self._middleware = a2wsgi.WSGIMiddleware(self._app)
+        self._middleware.executor = self.threads
+        self._allowed = {name.strip() for name in os.environb.get(b"YR_UNDERSCORE_HEADERS", b"").lower().split(b",")}
+
+    async def serve_asgi(self, scope: dict[str, Any], receive: Any, send: Any) -> None:
+        """Serve a request of uvicorn. After a disconnect, reading the upload fails."""
+
         async def receive_or_raise() -> Any:
             message = await receive()
             if message["type"] == "http.disconnect":
                 raise ClientDisconnected
             return message
 
-        if scope["type"] == "http" and b"*" not in allowed:
-            # WSGI gives X_User the same name as X-User, so a client could forge a header that a proxy sets.
-            scope["headers"] = [pair for pair in scope["headers"] if b"_" not in pair[0] or pair[0] in allowed]
-        scope[_GONE] = lambda: is_disconnected(send)
-        await adapted(scope, receive_or_raise, send)
+        if scope["type"] == "http":
+            self._prepare(scope, lambda: is_disconnected(send))
+        await self._middleware(scope, receive_or_raise, send)
 
-    return serve
+    def serve_frame(self, scope: dict[str, Any], exchange: Exchange) -> None:
+        """hot: serve a request in the calling thread."""
+        self._prepare(scope, lambda: exchange.disconnected)
+        exchange.run(lambda start: self._app(self._build_environ(scope, io.BytesIO(exchange.body)), start))
+
+    def _prepare(self, scope: dict[str, Any], gone: Callable[[], bool]) -> None:
+        if b"*" not in self._allowed:
+            # WSGI gives X_User the same name as X-User, so a client could forge a header that a proxy sets.
+            scope["headers"] = [pair for pair in scope["headers"] if b"_" not in pair[0] or pair[0] in self._allowed]
+        scope[_GONE] = gone

@@ -1,4 +1,7 @@
-"""The HTTP client for tasks. Requests go to this process's node, which forwards them to the task's owner."""
+"""The client for tasks. Requests go to this process's node, which forwards them to the task's owner.
+
+Starts and waits are frames of the session where that is possible. All else, and every retry, is HTTP.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +16,7 @@ import msgpack
 from yr._base.backoff import Backoff
 from yr._base.context import PerProcess
 from yr._core.services.runtime import current, require
+from yr._core.transport.actor_frames import ActorFrames
 from yr._core.transport.http import KeptConnection, tenant_header
 from yr._workloads.tasks.data import errors
 from yr._workloads.tasks.data.door import Away
@@ -22,6 +26,7 @@ from yr.runtime_holder import global_runtime
 RETRY_TIMEOUT = 60.0  # seconds for which a request is retried: longer than it takes to replace a master
 _RESPONSE_TIMEOUT = 45.0
 _LOAD_TIMEOUT = 2000.0  # longer than a node lets a worker install packages
+_PREFIX, _IN_FRAMES = "/yr/v1/tasks", ("", "/wait")
 _HEADERS = "Content-Type: application/msgpack\r\n"
 _RETRYABLE_CODES = (3002, 4002, 9000, 9008, 9010)  # the cluster may be back soon
 _NO_SPACE = 4204  # a master's disk is full, or the tenant has reached its quota
@@ -86,6 +91,31 @@ def post(path: str, body: dict[str, Any], timeout: float = RETRY_TIMEOUT) -> Any
     return local("POST", path, body) if local else _request("POST", path, body, timeout)
 
 
+async def try_post(path: str, body: dict[str, Any]) -> Any:
+    """hot: send a start or a wait once, without a thread. After ``None``, the caller passes ``body`` to ``post``."""
+    packed = _pack(body)
+    frames = _frames_for(path, packed)
+    if not (frames and frames.can_await()):
+        return None
+    with contextlib.suppress(OSError):
+        is_wait = path == "/wait"
+        status, response = await frames.call_async(_PREFIX + path, tenant(), packed, _RESPONSE_TIMEOUT, is_wait)
+        if status == 200:
+            return msgpack.unpackb(response)
+    body["again"] = True
+    return None
+
+
+def _pack(body: dict[str, Any]) -> bytes:
+    return msgpack.packb(body, unicode_errors="backslashreplace")  # type: ignore[no-any-return]
+
+
+def _frames_for(path: str, body: bytes) -> ActorFrames | None:
+    runtime = current()
+    frames = getattr(runtime, "actor_frames", None) if path in _IN_FRAMES else None
+    return frames if frames and tenant().isprintable() and frames.can_send(body, "task_requests") else None
+
+
 def check_code(declaration: dict[str, Any]) -> None:
     """Have a worker load a declaration's code. Raise if that fails."""
     with blocking():
@@ -97,9 +127,12 @@ def _request(method: str, path: str, body: dict[str, Any] | None, timeout: float
     own, deadline = session(), time.monotonic() + timeout
     delay, backoff = 0.0, Backoff(0.01, 0.5)  # no delay at first: an idle connection may just have been closed
     while True:
-        packed = None if body is None else msgpack.packb(body, unicode_errors="backslashreplace")
+        packed = b"" if body is None else _pack(body)
         try:
-            status, response = _exchange(own.node_path(), method, path, packed, response_timeout)
+            if body and "again" not in body and (frames := _frames_for(path, packed)):
+                status, response = frames.call(_PREFIX + path, tenant(), "", packed, response_timeout)
+            else:
+                status, response = _exchange(own.node_path(), method, path, packed, response_timeout)
         except OSError as e:
             why = f"the node does not answer ({e}); see `yr status`"
         else:
@@ -123,11 +156,11 @@ def _request(method: str, path: str, body: dict[str, Any] | None, timeout: float
         delay = backoff.next()
 
 
-def _exchange(where: Any, method: str, path: str, body: bytes | None, timeout: float) -> tuple[int, bytes]:
+def _exchange(where: Any, method: str, path: str, body: bytes, timeout: float) -> tuple[int, bytes]:
     idle, headers = _idle.get(), _HEADERS + tenant_header(tenant())
     connection = _take_idle(idle, where) or KeptConnection(where)
     try:
-        response = connection.exchange(method, "/yr/v1/tasks" + path, headers, body or b"", timeout)
+        response = connection.exchange(method, _PREFIX + path, headers, body, timeout)
     except BaseException:
         connection.close()
         raise

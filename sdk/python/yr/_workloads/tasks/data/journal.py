@@ -6,6 +6,8 @@ import collections
 import dataclasses
 import hashlib
 import heapq
+import itertools
+import operator
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
 
@@ -82,12 +84,13 @@ class Record:
 
     def pack(self) -> dict[str, Any]:
         """hot: encode the record as the owner stores it."""
-        rest = dict(vars(self))
-        digests = rest.pop("fingerprint")
-        step = {field: rest.pop(field) for field in _SHOWN}
-        mark = {field: rest.pop(field) for field in _MARKED}
-        rest["quick"] = digests.quick
-        span = [*digests.span, {field: value for field, value in rest.items() if value}, digests.data, digests.state]
+        digests, fields = self.fingerprint, vars(self)
+        step, mark = dict(zip(_SHOWN, _get_shown(fields))), dict(zip(_MARKED, _get_marked(fields)))
+        others = _get_others(fields)
+        rest = dict(itertools.compress(zip(_OTHERS, others), others))  # without the fields that are empty or zero
+        if digests.quick:
+            rest["quick"] = digests.quick
+        span = [*digests.span, rest, digests.data, digests.state]
         mark["likeness"] = {"exact": digests.exact, "loose": digests.loose, "times": digests.times, "span": span}
         step["mark"] = msgpack.packb(mark, unicode_errors="backslashreplace")
         step["began"], step["finished"], step["round"] = int(self.began * 1e6), int(self.finished * 1e6), self.round
@@ -133,6 +136,10 @@ class Record:
     def position(self) -> int:
         """Return the record's position in the history."""
         return self.order if self.outcome == WAITING else self.ended or self.order  # a start is stored before it ends
+
+
+_OTHERS = tuple(one.name for one in dataclasses.fields(Record) if one.name not in (*_SHOWN, *_MARKED, "fingerprint"))
+_get_shown, _get_marked, _get_others = (operator.itemgetter(*names) for names in (_SHOWN, _MARKED, _OTHERS))
 
 
 def _legacy_fields(mark: dict[str, Any]) -> dict[str, Any]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import collections
-import threading
 from typing import Any, Callable, NamedTuple
 
 from yr._workloads.tasks.data.protocol import Update, Work
@@ -23,7 +22,8 @@ class Outbox:
     """Any thread may add entries. Only one thread at a time takes them."""
 
     def __init__(self) -> None:
-        self.urgent = threading.Event()  # an attempt waits for the queued entries
+        self.is_urgent = False  # an attempt waits for the queued entries
+        self.is_refused = False  # the owner had no space for the last response
         self._queued: collections.deque[Entry] = collections.deque()
         self._sent: list[Entry] = []  # the last response
 
@@ -31,15 +31,23 @@ class Outbox:
         """Queue an entry."""
         self._queued.append(entry)
 
+    def count(self) -> int:
+        """Return the number of queued entries."""
+        return len(self._queued)
+
+    def is_due(self) -> bool:
+        """Return whether the next response should leave now."""
+        return self.is_urgent and not self.is_refused
+
     def take(self) -> list[Update]:
         """Return the next response. It repeats the last one, unless that was confirmed."""
-        self.urgent.clear()
+        self.is_urgent = False
         size = sum(_size(update) for entry in self._sent for update in entry.updates)
         while self._queued and size < _MAX_BYTES and len(self._sent) < _MAX_ENTRIES:
             self._sent.append(self._queued.popleft())
             size += sum(map(_size, self._sent[-1].updates))
         if size >= _MAX_BYTES or len(self._sent) >= _MAX_ENTRIES:
-            self.urgent.set()
+            self.is_urgent = True
         return [update for entry in self._sent for update in entry.updates]
 
     def take_all(self) -> list[Update]:
@@ -67,10 +75,12 @@ class Outbox:
 
 
 def _size(update: Any) -> int:
+    """hot: return about how many bytes an update has."""
     size = 0
     for value in update.values():
-        if isinstance(value, (bytes, str)):
+        kind = type(value)
+        if kind is bytes or kind is str:
             size += len(value)
-        elif isinstance(value, dict):
+        elif kind is dict:
             size += _size(value)
     return size

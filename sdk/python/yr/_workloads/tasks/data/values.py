@@ -17,6 +17,7 @@ from yr.object_ref import ObjectRef
 INLINE = 64 << 10  # bytes of arguments; larger ones are a stored value
 MAX_VALUE = 60 << 20
 MAX_OUTPUT = 8 << 20
+_SMALL_PARTS = 200
 
 
 def is_pickle(data: bytes) -> bool:
@@ -33,6 +34,19 @@ def dumps(value: Any, what: str, limit: int) -> bytes:
         advice = "objects end with their program; give a task an ObjectRef as an argument of its own, or its value"
         raise YRValueError(errors.INVALID, message=f"{what} holds an ObjectRef: {advice}")
     return bounded(data, what, limit)
+
+
+def is_small_data(value: Any) -> bool:
+    """hot: return whether a value has only a few scalars, lists, tuples and dicts, whose encoding runs no code."""
+    parts = [value]
+    for part in parts:
+        if type(part) in (list, tuple, dict):
+            if len(parts) + len(part) > _SMALL_PARTS:
+                return False
+            parts += (*part, *part.values()) if type(part) is dict else part
+        elif type(part) not in SCALARS:
+            return False
+    return True
 
 
 def as_json(value: Any, what: str, limit: int, convert: Callable[[Any], Any] | None = None) -> bytes:

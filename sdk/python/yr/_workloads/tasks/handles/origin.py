@@ -79,6 +79,10 @@ class Origin:
                 file=sys.stderr,
             )
 
+    def is_found(self) -> bool:
+        """Return whether ``find`` needs no request."""
+        return bool(self.found and self.found[0] == client.node())
+
     def find(self) -> dict[str, Any]:
         """Return ``queue`` and ``runner``."""
         node, found, host = client.node(), self.found, attempt.host

@@ -26,6 +26,8 @@ from yr.exception import YRValueError
 R = TypeVar("R")
 
 _OPEN = ("waiting", "running")
+# The pages of a search double in size, so that it reads about as many tasks as its caller takes.
+_FIRST_PAGE, _LARGEST_PAGE = 50, 400
 _is_id = re.compile("inv-[0-9a-f]{32}").fullmatch
 
 
@@ -227,9 +229,10 @@ def results(runs: Iterable[Run[R]], timeout: float | timedelta | None = None) ->
 def search(text: str = "", *, project: str = "", name: str = "", state: str = "", parent: str = "") -> Iterator[Status]:
     """Go through tasks, the newest first: all, or those that match and have ``text`` in their key or last error."""
     query = {"search": text, "project": project, "name": name, "state": state, "parent": parent}
+    limit = _FIRST_PAGE
     while True:
-        page = client.get("", **query)
+        page = client.get("", **query, limit=limit)
         yield from map(_status, page["items"])
         if "next" not in page:
             return
-        query["from"] = page["next"]
+        query["from"], limit = page["next"], min(2 * limit, _LARGEST_PAGE)

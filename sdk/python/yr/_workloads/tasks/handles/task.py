@@ -114,7 +114,20 @@ class Task(Generic[P, R]):
         if in_transaction := await commits.in_callers_transaction():
             run: Run[R] = await in_transaction(self.start)(*args, **kwargs)
             return run
-        return await asyncio.to_thread(self.start, *args, **kwargs)
+        if not self._starts_without_blocking(args, kwargs):
+            return await asyncio.to_thread(self.start, *args, **kwargs)
+        inputs = values.Inputs(plain=self._origin.find()["runner"] != "native")
+        body = self._address(self._complete({}, [inputs.of(args, kwargs)], inputs))
+        if ids := await client.try_post("", body):
+            return Run(ids[0])
+        return (await asyncio.to_thread(self._deliver, body, inputs))[0]
+
+    def _starts_without_blocking(self, args: Any, kwargs: Any) -> bool:
+        """Return whether a start needs no step, no key and no declaration, and its arguments run no code."""
+        if attempt.host or client.local or _idempotency.has_rules() or not values.is_small_data((args, kwargs)):
+            return False
+        self._origin.forget_outdated()
+        return self._origin.is_found()
 
     def send_or_start(
         self,
@@ -235,6 +248,9 @@ class Task(Generic[P, R]):
             return runs
 
     def _send(self, batch: list[bytes], inputs: values.Inputs, body: dict[str, Any]) -> list[Run[R]]:
+        return self._deliver(self._complete(body, batch, inputs), inputs)
+
+    def _complete(self, body: dict[str, Any], batch: list[bytes], inputs: values.Inputs) -> dict[str, Any]:
         body.update(self._options, inputs=batch, values=list(inputs.values), request=os.urandom(16).hex())
         body.pop("on_commit", None)
         body["shown"], body["strict"] = inputs.shown, variables.is_strict()
@@ -242,6 +258,13 @@ class Task(Generic[P, R]):
             body["traceparent"] = traceparent
         if parent := attempt.running():
             body["parent"] = parent.id
+        return body
+
+    def _address(self, body: dict[str, Any]) -> dict[str, Any]:
+        body["queue"], body["latest"] = self._origin.find()["queue"], self._origin.follows_latest()
+        return body
+
+    def _deliver(self, body: dict[str, Any], inputs: values.Inputs) -> list[Run[R]]:
         try:
             return self._post(body, inputs)
         except errors.NotFound:  # the version was not used for long, is not the latest, or its project was deleted
@@ -249,8 +272,7 @@ class Task(Generic[P, R]):
             return self._post(body, inputs)
 
     def _post(self, body: dict[str, Any], inputs: values.Inputs) -> list[Run[R]]:
-        body["queue"] = queue = self._origin.find()["queue"]
-        body["latest"] = self._origin.follows_latest()
+        queue = self._address(body)["queue"]
         path = "/send-or-start" if "event" in body else ""
         try:
             ids = client.post(path, body)

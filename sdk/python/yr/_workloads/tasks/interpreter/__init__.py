@@ -17,6 +17,7 @@ from yr._workloads.tasks.interpreter.blocked import (
     waits_within as waits_within,
 )
 from yr._workloads.tasks.interpreter.retained import retained as retained
+from yr._workloads.tasks.interpreter.tail import only_returns as only_returns
 from yr._workloads.tasks.interpreter.timeouts import (
     await_within as await_within,
     call_within as call_within,

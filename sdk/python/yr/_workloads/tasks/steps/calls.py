@@ -89,8 +89,13 @@ class Steps:
         if record.is_race() and self._early_races is not None:
             self._early_races[record] = None
             return
+        self.save_later({"described": record.pack()})
+
+    def save_later(self, *updates: Update) -> None:
+        """Queue updates, as ``enqueue`` does."""
         self._unsaved = True
-        self.attempt.enqueue({"described": record.pack()})
+        for update in updates:
+            self.attempt.enqueue(update)
 
     def records_races(self) -> bool:
         """Return whether to record another timer or job. The limit bounds the memory of a task without steps."""
@@ -209,6 +214,7 @@ class Call(branches.StepCall):
     nested: NestedCalls | None = None  # of the current try, from its first nested call
     key_user: tuple[str, object] | None = None  # see plain_steps.py
     may_sleep = True  # a wait inside of the step may give the worker up
+    ends_task = False  # no code follows the step, so its result is stored together with the task's
 
     def __init__(
         self, branch: Branch, function: str, given: Any, shown: str, keyed: bool = False, kind: str = STEP
@@ -524,7 +530,8 @@ class Call(branches.StepCall):
         record.result, record.value = fingerprint.show(value), b""
         with self.steps.host.defer_stop(), interpreter.defer_timeout():
             self.end(SUCCEEDED)
-            self.steps.save(*before, {"described": record.pack(), "step": record.name, "returned": stored})
+            store = self.steps.save_later if self.ends_task else self.steps.save
+            store(*before, {"described": record.pack(), "step": record.name, "returned": stored})
         return value
 
     def observe(self, value: Any) -> Any:

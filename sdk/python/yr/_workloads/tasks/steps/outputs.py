@@ -34,9 +34,12 @@ async def poll(id: str) -> Any:
         return decode([id], None)[0]
     backoff = Backoff(0.005, 0.5, factor=1.2)  # short requests, so that many runs share a loop's few threads
     with client.blocking():
-        request = {"ids": [id], "seconds": 0.01, **client.lender()}
-        while not (ended := await asyncio.to_thread(client.post, "/wait", request)):
-            await asyncio.sleep(backoff.next())
+        request, ended = {"ids": [id], "seconds": 0.01, **client.lender()}, None
+        while not ended:
+            if not attempt.host:  # in a task, the jobs of threads are part of the journal
+                ended = await client.try_post("/wait", {**request, "seconds": LONG_POLL})
+            if ended is None and not (ended := await asyncio.to_thread(client.post, "/wait", request) or None):
+                await asyncio.sleep(backoff.next())
     return values.loads(_outputs(ended)[0])
 
 

@@ -16,6 +16,7 @@ import math
 import threading
 import time
 from collections.abc import Iterator
+from types import FrameType
 from typing import Any, Callable, Protocol
 
 from yr._workloads.tasks import interpreter
@@ -279,6 +280,13 @@ class Sequencer:
             return False
         is_alone = len(own.tasks) == 1 and attempt.main in own.tasks and not own.threads
         return is_alone and call.branch.is_sequential() and not (attempt.resumed or self._parked)
+
+    def ends_task(self, call: Call, caller: FrameType) -> bool:
+        """hot: return whether the task returns when a step does, and no code can act on the result before that."""
+        if call.outer or not self._is_only_decision(call) or self.attempt.is_ending():
+            return False
+        main = self.attempt.main and self.attempt.main.get_coro()  # a task factory may have put any object there
+        return interpreter.only_returns(caller, getattr(main, "cr_code", None))
 
     def cancel(self, call: Call, error: BaseException) -> None:
         """Record that the task has cancelled a call."""

@@ -7,6 +7,7 @@ import contextlib
 import datetime
 import functools
 import inspect
+import sys
 import time
 import uuid as uuids
 from random import SystemRandom
@@ -233,6 +234,7 @@ class _Step:
                 execution.keep_undo(value)
                 order.cancel(call, cancelled)
                 raise cancelled
+            call.ends_task = order.ends_task(call, sys._getframe(1))
             async with order.saving():
                 return execution.succeed(value)
 

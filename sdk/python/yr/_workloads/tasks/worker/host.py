@@ -16,6 +16,7 @@ import time
 from typing import Any
 
 from yr._core.services.runtime import require
+from yr._worker.deferring import Later
 from yr._workloads.tasks.data import client
 from yr._workloads.tasks.data.door import Away
 from yr._workloads.tasks.data.outbox import Entry
@@ -30,7 +31,6 @@ _HEARTBEAT_TIMEOUT = 6.0  # seconds, until the daemon has sent its own value
 _MAX_BATCH_BYTES = 1 << 20  # bytes of results and logs, after which the rest of the work is given back
 _MAX_WAIT = 0.02  # seconds for which an exchange waits for updates; new work and stops wait as long
 _OUTPUT_INTERVAL = 0.25  # seconds between the exchanges that carry logs and progress
-_BATCH_DELAY = 0.004  # seconds for which updates are collected while new work keeps arriving
 
 
 class Host:
@@ -84,24 +84,23 @@ class Host:
         self._worker.share()
         return []
 
-    def exchange(self, request: Exchange) -> list[Update]:
+    def exchange(self, request: Exchange) -> list[Update] | Later:
         """hot: take confirmations, work and requests to stop. Return the updates of all attempts."""
         if request["term"] < self._term:  # sent by an owner that has since been replaced
             return []
         self._term = request["term"]
         if request.get("rejoin"):
             return self._rejoin(request.get("work", []))
+        self._outbox.is_refused = not request["stored"]
         if request["stored"]:
             self._outbox.confirm()
-        is_filling = bool(request.get("work") and self._worker.running)
         self._worker.submit(request.get("work", []), request.get("stops", {}))
-        if is_filling:
-            time.sleep(_BATCH_DELAY)
-        if request["stored"]:
-            self._outbox.urgent.wait(_MAX_WAIT)
-        else:  # the owner has no space
-            time.sleep(_OUTPUT_INTERVAL)
-        if request["stored"] and time.monotonic() - self._reported > _OUTPUT_INTERVAL:
+        if self._outbox.is_due():
+            return self._respond()
+        return Later(time.monotonic() + (_MAX_WAIT if request["stored"] else _OUTPUT_INTERVAL), self._respond)
+
+    def _respond(self) -> list[Update]:
+        if not self._outbox.is_refused and time.monotonic() - self._reported > _OUTPUT_INTERVAL:
             self._reported = time.monotonic()
             for attempt in self._worker.running.copy():
                 self._worker.queue_output(attempt, [])

@@ -21,6 +21,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NoReturn
 
 from yr._core.process import tracing
+from yr._core.services.runtime import require
+from yr._worker.deferring import Deferring
 from yr._worker.ending import flush_stdio
 from yr._workloads.tasks import interpreter
 from yr._workloads.tasks.data import client, output
@@ -33,6 +35,7 @@ from yr._workloads.tasks.worker import execution
 
 _THREAD_POLL_INTERVAL, _EXIT_POLL_INTERVAL = 0.005, 0.25  # seconds
 _MAX_SPINS = 16  # iterations of a busy loop, after which its updates are sent anyway
+_MIN_GROUP = 8  # entries that are worth a response of their own while other attempts are still at work
 _GC_THRESHOLD = 20_000  # allocations; at Python's 700, the objects of each attempt are scanned several times
 _SPARE_THREADS = 32  # of the default executor, besides one for each attempt
 
@@ -69,6 +72,7 @@ class ProcessWorker(Worker):
         self._loop = self.shared_loop = asyncio.SelectorEventLoop()
         threads = self.function["policy"]["worker_concurrency"] + _SPARE_THREADS
         self._loop.set_default_executor(ThreadPoolExecutor(threads, "asyncio"))
+        self._exchanges = Deferring(require(), require().tasks, self._loop)
         threading.Thread(target=self._run_loop, name="yr-tasks-loop").start()
 
     def run(self, work: Work) -> Update:
@@ -85,8 +89,11 @@ class ProcessWorker(Worker):
         with self.lock:
             stopping = [one for one in self.running if one.id in stops and not one.stop] if stops else []
         stored, self._stored = self._stored, []
-        if stored or work or stopping:
-            self._loop.call_soon_threadsafe(self._deliver, stored, list(map(self._admit, work)), stopping, stops)
+        news = stored, list(map(self._admit, work)), stopping, stops
+        if self._exchanges.is_in_loop_callback:
+            self._deliver(*news)
+        elif stored or work or stopping:
+            self._loop.call_soon_threadsafe(self._deliver, *news)
 
     def _admit(self, work: Work) -> RunningAttempt:
         attempt = RunningAttempt(work, self)
@@ -169,7 +176,7 @@ class ProcessWorker(Worker):
         attempt.has_leftovers = True  # a thread that is left over can take no further step
         self._finish(attempt, update)
         self._supervisors.discard(asyncio.current_task())  # type: ignore[arg-type]
-        self._schedule_flush()
+        self._flush()
 
     async def _run(self, attempt: RunningAttempt) -> Update:
         value = error = None
@@ -197,18 +204,29 @@ class ProcessWorker(Worker):
             await asyncio.sleep(_THREAD_POLL_INTERVAL)
         return branches.has_threads(attempt)
 
-    def _schedule_flush(self) -> None:
-        if not self._flush_scheduled:
-            self._flush_scheduled = True
-            self._loop.call_soon(self._flush, _MAX_SPINS, context=contextvars.Context())
+    def _flush(self) -> None:
+        """hot: send the queued updates once no other attempt is about to add its own.
 
-    def _flush(self, spins: int) -> None:
-        """Send the queued updates once no other attempt is about to add its own."""
+        Half of many attempts go ahead, so that the owner commits their updates while the other half is at work.
+        """
+        is_group = self.outbox.count() >= max(_MIN_GROUP, len(self.running) // 2)
+        if is_group or not interpreter.has_ready_callbacks(self._loop):
+            self._send(from_loop=True)
+        elif not self._flush_scheduled:
+            self._flush_scheduled = True
+            self._loop.call_soon(self._flush_when_idle, _MAX_SPINS, context=contextvars.Context())
+
+    def _flush_when_idle(self, spins: int) -> None:
         if spins and interpreter.has_ready_callbacks(self._loop):
-            self._loop.call_soon(self._flush, spins - 1)
-        else:
-            self._flush_scheduled = False
-            self.outbox.urgent.set()
+            self._loop.call_soon(self._flush_when_idle, spins - 1)
+            return
+        self._flush_scheduled = False
+        if self.outbox.count():
+            self._send(from_loop=True)
+
+    def _send(self, from_loop: bool) -> None:
+        self.outbox.is_urgent = True
+        self._exchanges.reply(self.outbox.is_due, from_loop)
 
     # The methods of Worker, which any thread of an attempt calls.
 
@@ -223,12 +241,13 @@ class ProcessWorker(Worker):
         if attempt and on_loop and (order := sequencer.find(attempt, self._loop)) and order.defers_saves:
             saved = attempt.saving = _Saved()
             self.queue_output(attempt, updates, lambda: self._stored.append(saved))
-            self._schedule_flush()
+            self._flush()
             return
         stored = threading.Event()
         if self.queue_output(attempt, updates, stored.set):
-            self.outbox.urgent.set()
-            stored.wait()
+            with self._exchanges.blocking():
+                self._send(from_loop=False)
+                stored.wait()
 
     def enqueue(self, update: Update) -> None:
         with self.lock:
