@@ -69,6 +69,11 @@ func actorTable[T any](out *Output, page yr.ActorPage[T], err error, more string
 // ActorTypes shows the registered actor types and their hosts.
 func ActorTypes(ctx context.Context, c *client.Client, out *Output) error {
 	page, err := c.ActorTypes(ctx)
+	for _, t := range page.Items {
+		for _, warning := range t.Warnings {
+			out.Warnf("actor %s/%s: %s", t.System, t.Name, warning)
+		}
+	}
 	return actorTable(out, page, err, "", func(v yr.ActorTypeView) []any {
 		return []any{v.System, v.Name, v.Kind, strings.Join(v.Hosts, " "), brief(strings.Join(v.Actions, " "), 80)}
 	}, "SYSTEM", "TYPE", "KIND", "HOSTS", "ACTIONS")

@@ -86,6 +86,9 @@ func (a Application) Show(ctx context.Context) error {
 		add("schedule", s.Task+" at "+s.Cron, s.Name)
 	}
 	add("actor", "", r.Actors...)
+	for _, t := range v.Triggers {
+		add("trigger", describeTrigger(t), t.Name)
+	}
 	add("lasting", "on node "+string(r.LastingNode), r.Lasting...)
 	add("variable", "", r.Variables...)
 	add("secret", "", r.Secrets...)

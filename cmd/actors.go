@@ -33,7 +33,9 @@ func (a *app) actors() *cobra.Command {
 		SuggestionsMinimumDistance: 2,
 	}
 	c.AddCommand(
+		a.actorsOperator(),
 		actorsRun(), a.actorsList(), a.actorsCall(), a.actorsHistory(), a.actorsRestore(), a.actorsSchema(), a.actorsDeadLetters(),
+		a.actorsImport(),
 		a.deadLetterCommand("retry", "Have dead letters delivered again", "stored again", (*client.Client).RetryDeadLetters),
 		a.deadLetterCommand("discard", "Remove dead letters", "discarded", (*client.Client).DiscardDeadLetters),
 		a.actorsCommand("types", "List registered types and their hosts", 0, 0, func(ctx context.Context, at *client.Client, _ []string) error {
@@ -200,6 +202,23 @@ func pastTime(text string) (time.Time, error) {
 		}
 	}
 	return time.Time{}, usagef("--at %q is no time; write 2030-01-31T12:00:00Z, \"2030-01-31 12:00:00\" or 10m", text)
+}
+
+func (a *app) actorsImport() *cobra.Command {
+	var o cli.ActorImport
+	c := a.actorsCommand("import", "Copy the states of actors from Spawn's MariaDB or PostgreSQL", 0, 0, func(ctx context.Context, at *client.Client, _ []string) error {
+		return o.Run(ctx, at, a.out)
+	})
+	c.Long = `Copy each actor's newest state from Spawn's table "snapshots". Stop Spawn first, so that it saves all states.
+A repeated import keeps every state that has changed in yr since.
+
+The command reads the variables of Spawn's proxy, with their defaults: SPAWN_STATESTORE_KEY, PROXY_DATABASE_TYPE
+(mariadb or postgres), PROXY_DATABASE_HOST, PROXY_DATABASE_PORT, PROXY_DATABASE_NAME, PROXY_DATABASE_USERNAME,
+PROXY_DATABASE_SECRET, PROXY_DATABASE_SSL and PROXY_DATABASE_SSL_VERIFY. The first two are required.`
+	c.Flags().StringVar(&o.EnvFile, "env-file", "", "read variables from this `file`; they win over the environment")
+	c.Flags().StringVar(&o.System, "system", "", "copy only the actors of the system with this `name`")
+	c.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace states that actors had in yr before their first import; those stay in the history")
+	return c
 }
 
 func (a *app) actorsSchema() *cobra.Command {

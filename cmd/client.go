@@ -32,21 +32,22 @@ func needsNode(name string) *cobra.Command {
 	}
 }
 
-func (*app) start() *cobra.Command        { return needsNode("start") }
-func (*app) stop() *cobra.Command         { return needsNode("stop") }
-func (*app) leave() *cobra.Command        { return needsNode("leave") }
-func (*app) health() *cobra.Command       { return needsNode("health") }
-func (*app) doctor() *cobra.Command       { return needsNode("doctor") }
-func (*app) bench() *cobra.Command        { return needsNode("bench") }
-func (*app) dataSystem() *cobra.Command   { return needsNode("ds") }
-func (*app) verifyBackup() *cobra.Command { return needsNode("verify") }
-func (*app) restore() *cobra.Command      { return needsNode("restore") }
-func (*app) appsRestore() *cobra.Command  { return needsNode("restore") }
-func (*app) recover() *cobra.Command      { return needsNode("recover") }
-func (*app) resetNode() *cobra.Command    { return needsNode("reset-node") }
-func actorsRun() *cobra.Command           { return needsNode("run") }
-func superviseCommand() *cobra.Command    { return needsNode("supervise") }
-func daemonCommand() *cobra.Command       { return needsNode("daemon") }
+func (*app) start() *cobra.Command          { return needsNode("start") }
+func (*app) stop() *cobra.Command           { return needsNode("stop") }
+func (*app) leave() *cobra.Command          { return needsNode("leave") }
+func (*app) health() *cobra.Command         { return needsNode("health") }
+func (*app) doctor() *cobra.Command         { return needsNode("doctor") }
+func (*app) bench() *cobra.Command          { return needsNode("bench") }
+func (*app) dataSystem() *cobra.Command     { return needsNode("ds") }
+func (*app) verifyBackup() *cobra.Command   { return needsNode("verify") }
+func (*app) restore() *cobra.Command        { return needsNode("restore") }
+func (*app) appsRestore() *cobra.Command    { return needsNode("restore") }
+func (*app) recover() *cobra.Command        { return needsNode("recover") }
+func (*app) resetNode() *cobra.Command      { return needsNode("reset-node") }
+func (*app) actorsOperator() *cobra.Command { return needsNode("operator") }
+func actorsRun() *cobra.Command             { return needsNode("run") }
+func superviseCommand() *cobra.Command      { return needsNode("supervise") }
+func daemonCommand() *cobra.Command         { return needsNode("daemon") }
 
 // normalize changes nothing, because only `yr start` has options to rewrite.
 func (*app) normalize(_ *cobra.Command, args []string) []string { return args }

@@ -105,7 +105,7 @@ It needs no database or broker. Programs are in Python, C++, Java or Go.`,
 	addGroup(root, "Get started", a.start(), a.stop(), a.newProject(), a.dashboard(), a.doctor())
 	addGroup(root, "Applications", a.deploy(), a.apps(), a.secrets())
 	addGroup(root, "Services", a.invoke(), a.result(), a.rollback(), a.publish(), a.alias(), a.undeploy())
-	addGroup(root, "Jobs, tasks and actors", a.job(), a.tasks(), a.schedules(), a.actors(), a.multinode(), a.ray())
+	addGroup(root, "Jobs, tasks and actors", a.job(), a.tasks(), a.schedules(), a.triggers(), a.actors(), a.multinode(), a.ray())
 	addGroup(root, "Keys and streams", a.dataSystem(), a.stream())
 	addGroup(root, "Inspect", a.list(), a.why(), a.logs(), a.top(), a.status(), a.health(), a.bench())
 	addGroup(root, "Manage nodes", a.nodes(), a.pools(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.giveUp(),

@@ -304,7 +304,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	objects := store.New(store.Options{
 		Capacity: s.StoreCapacity, Private: s.Containers.IsolateTenants, Keep: d.child.Keep, Drop: d.drop, Log: logs.For("ds_worker"),
-		RandomNames: true, Cache: s.Spill.On, Shares: d.shares,
+		RandomNames: true, Cache: s.Spill.On, Shares: d.shares, ReserveFault: d.host.ReserveFault,
 	})
 	if err := d.open(ctx, "store", objects); err != nil {
 		return err
@@ -402,7 +402,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	released := d.newApplications(applications.Options{
+	released, triggers := d.newApplications(applications.Options{
 		Registry: registered, Services: served, Log: logs.For("frontend"), FrontendURL: sockets.frontend.url, PublicURL: sockets.public.url,
 		ReportOldRule: reportOldRule,
 	}, seat)
@@ -446,7 +446,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		},
 		Redirect: sockets.redirect, Health: d.health, NotReady: d.notReady, Pools: d.client.Pools, ChangePool: d.client.ChangePool,
 		Folders: d.frontendFolders(),
-		Shares:  d.shares, Storage: d.clusterStorage, Applications: released, Log: logs.For("frontend"),
+		Shares:  d.shares, Storage: d.clusterStorage, Applications: released, Triggers: triggers, Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err
@@ -470,6 +470,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		}
 		d.services = served
 		if err := d.open(ctx, "applications", released); err != nil {
+			return err
+		}
+		if err := d.open(ctx, "triggers", triggers); err != nil {
 			return err
 		}
 	}

@@ -36,6 +36,9 @@ type Host struct {
 	Uptime    func() clustertime.Uptime                                            // measures how long a cluster was stopped
 	Suspended suspend.Counter                                                      // measures how long the machine was suspended
 	Provider  func(*config.Pool) provider.Provider                                 // makes the provider of a pool's machines
+
+	// ReserveFault can keep the daemon from writing new blobs to shared memory. It may be nil.
+	ReserveFault func() error
 }
 
 // Parent keeps listeners and shared memory while the daemon restarts. The methods are those of supervise.Child.

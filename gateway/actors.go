@@ -33,6 +33,7 @@ func (g *Gateway) openActors(ctx context.Context, mux *http.ServeMux) {
 	})
 	actorsapi.Register(mux, o.Actors, o.Records)
 	mux.HandleFunc("POST /yr/v1/actors/port", handler.OpenPort)
+	mux.HandleFunc("POST "+httpapi.ActorImportPath, handler.Import)
 	for _, p := range o.SpawnPorts {
 		g.serving.Go(func() { handler.Serve(ctx, p) })
 	}
@@ -42,7 +43,10 @@ func (g *Gateway) actorMetrics() []prometheus.Collector {
 	if g.options.Actors == nil {
 		return nil
 	}
-	return g.options.Actors.Metrics()
+	if g.options.Triggers == nil {
+		return g.options.Actors.Metrics()
+	}
+	return append(g.options.Actors.Metrics(), g.options.Triggers)
 }
 
 // TaskStarter returns actors.Options.StartTask. A request is the body that yr.tasks posts to start a task, and goes through the

@@ -39,6 +39,7 @@ import (
 	"yr/gateway/scheduler"
 	"yr/gateway/spawn"
 	tenantsapi "yr/gateway/tenants"
+	triggersapi "yr/gateway/triggers"
 	"yr/pkg/access"
 	"yr/pkg/audit"
 	"yr/pkg/backupset"
@@ -62,6 +63,7 @@ import (
 	"yr/workloads/services"
 	"yr/workloads/services/ports"
 	"yr/workloads/tasks/controller"
+	"yr/workloads/triggers"
 )
 
 // The bounds of a request. A slow or hostile client costs at most one connection.
@@ -157,6 +159,7 @@ type Options struct {
 	SpawnPorts []spawn.Port
 
 	Applications *applications.Applications // nil: not offered
+	Triggers     *triggers.Triggers         // set together with Applications
 
 	Dashboard Dashboard
 	Tracer    *telemetry.Tracer // nil: nothing is traced
@@ -373,6 +376,7 @@ func (g *Gateway) routes() *http.ServeMux {
 			Applications: o.Applications, Packages: o.Packages, Node: o.Source.Node().ID, Fan: g.fan, Problems: o.Services.Problems,
 			Client: g.clients.ForTenant,
 		}.Register(mux)
+		triggersapi.Register(mux, o.Triggers)
 	}
 	if o.Services != nil { // else the node runs nobody's code
 		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Sandboxes: o.Sandboxes, Ring: o.ring()}.Register(mux)
@@ -456,6 +460,10 @@ func withBodyLimit(next http.Handler) http.Handler {
 		}
 		if isRestore, _ := path.Match(httpapi.ApplicationsPath+"/*/restore", r.URL.EscapedPath()); isRestore {
 			next.ServeHTTP(w, r) // only the disk limits lasting folders
+			return
+		}
+		if r.URL.Path == httpapi.ActorImportPath { // its handler has a larger limit
+			next.ServeHTTP(w, r)
 			return
 		}
 		if r.URL.Path == httpapi.IncrementalBackupPath {

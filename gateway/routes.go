@@ -54,6 +54,7 @@ func sections() []section {
 		{"Running work", workRows()},
 		{"Services", serviceRows()},
 		{"Applications", applicationRows()},
+		{"Triggers", triggerRows()},
 		{"Jobs and packages", jobRows()},
 		{"Tasks", taskRows()},
 		{"Actors", actorRows()},
@@ -327,6 +328,8 @@ func taskRows() []rule {
 			"Start a schedule's task now. `last` in the answer is the new task.").query("project name").returns(tasks.ScheduleView{}),
 		row("DELETE "+all+"/schedules", develop, filtered, "Delete a schedule.").query("project name").returns(tasks.ScheduleView{}),
 		row("GET "+all+"/releases", admin, clusterWide, "A node counts the open tasks of earlier releases.").query("project").returns(tasks.Remaining{}),
+		row("POST "+all+"/batches", admin, clusterWide, "A node starts the tasks of a trigger.").query("project").
+			takes(controller.Batch{}).returns(controller.Backlog{}),
 		row("PUT "+all+"/releases", admin, clusterWide, "A node switches the tasks of an application.").takes(object{}).returns(openapi.Any),
 		row("DELETE "+all+"/releases", admin, clusterWide, "A node deletes the tasks of an application.").query("project").returns(tasks.Project{}),
 		row("POST "+all+"/news", admin, clusterWide, "A worker reports on its attempts.").unaudited().takes(object{}).returns(object{}),
@@ -354,6 +357,8 @@ func actorRows() []rule {
 		row("POST "+dead+"/retry", develop, filtered, "Send dead letters again.").query("system name id all").returns(yr.DeadLetterCount{}),
 		row("DELETE "+dead, develop, filtered, "Discard dead letters.").query("system name id all").returns(yr.DeadLetterCount{}),
 		row("PUT /yr/v1/actors/schema", admin, clusterWide, "Add protobuf types, which all actors share.").takes(rawBytes).returns(yr.ActorPage[string]{}),
+		row("POST /yr/v1/actors/import", admin, clusterWide, "Store decrypted states from Spawn, as `yr actors import` does.").
+			takes(yr.ActorImport{}).returns(yr.ActorImportAnswer{}),
 		row("POST /yr/v1/actors/port", admin, clusterWide, "Hold a port for a Spawn SDK open while the request lasts.").query("host port").returns(map[string]int{}),
 	}
 }

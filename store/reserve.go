@@ -56,6 +56,11 @@ func (s *Store) reserve(payer Payer, size uint64, gap func(Payer, uint64) (*segm
 	if s.closed {
 		return nil, yr.E(op(), yr.Finalized, "the store is closed")
 	}
+	if s.opt.ReserveFault != nil {
+		if err := s.opt.ReserveFault(); err != nil {
+			return nil, yr.Wrap(op(), yr.Finalized, err)
+		}
+	}
 	if size == 0 || size > 1<<46 {
 		return nil, yr.E(op(), yr.ParamInvalid, "a blob has at least one byte, and at most 64 TiB")
 	}

@@ -57,6 +57,9 @@ type Options struct {
 	Shares *share.Shares
 
 	Log zerolog.Logger
+
+	// ReserveFault, if it is not nil, can fail each reservation of the daemon.
+	ReserveFault func() error
 }
 
 const (

@@ -50,6 +50,7 @@ func readSettings(values map[string]any) (settings, error) {
 	for _, name := range schedules.keys() {
 		m.Schedules = append(m.Schedules, readSchedule(name, schedules.child(name)))
 	}
+	readTriggers(t.child("triggers"), m)
 	t.rejectUnknown()
 	return s, errors.Join(*t.mistakes...)
 }

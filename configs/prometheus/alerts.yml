@@ -190,6 +190,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Messages to actors were given up. See `yr actors dead-letters`."
+      - alert: YrTriggerFailing
+        expr: max by (tenant, trigger) (yr_trigger_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Trigger {{ $labels.trigger }} reads no messages. See `yr triggers list`."
+      - alert: YrTriggerFallsBehind
+        expr: max by (tenant, trigger) (yr_trigger_lag) > 1000 and max by (tenant, trigger) (deriv(yr_trigger_lag[10m])) >= 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of trigger {{ $labels.trigger }} does not shrink. Give its task or actors more workers."
+      - alert: YrTriggerDeadLetters
+        expr: max by (tenant, trigger) (yr_trigger_dead_letters) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Trigger {{ $labels.trigger }} could not pass messages on. See `yr triggers dead-letters`."
       - alert: YrSpansDropped
         expr: sum by (instance, reason) (rate(yr_trace_spans_dropped_total[5m])) > 0
         for: 10m

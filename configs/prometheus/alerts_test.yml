@@ -208,6 +208,30 @@ tests:
             exp_annotations: {summary: "Messages to actors were given up. See `yr actors dead-letters`."}
   - interval: 1m
     input_series:
+      - {series: 'yr_trigger_failing{tenant="default",trigger="shop/in",instance="a"}', values: 0x10 1x30}
+      - {series: 'yr_trigger_lag{tenant="default",trigger="shop/in",instance="a"}', values: 0x10 2000+100x30}
+      - {series: 'yr_trigger_dead_letters{tenant="default",trigger="shop/in",instance="a"}', values: 0x10 1x30}
+    alert_rule_test:
+      - {alertname: YrTriggerFailing, eval_time: 10m}
+      - alertname: YrTriggerFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: default, trigger: shop/in}
+            exp_annotations: {summary: "Trigger shop/in reads no messages. See `yr triggers list`."}
+      - {alertname: YrTriggerFallsBehind, eval_time: 20m}
+      - alertname: YrTriggerFallsBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: default, trigger: shop/in}
+            exp_annotations: {summary: "The lag of trigger shop/in does not shrink. Give its task or actors more workers."}
+      - {alertname: YrTriggerDeadLetters, eval_time: 10m}
+      - alertname: YrTriggerDeadLetters
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: default, trigger: shop/in}
+            exp_annotations: {summary: "Trigger shop/in could not pass messages on. See `yr triggers dead-letters`."}
+  - interval: 1m
+    input_series:
       - {series: 'yr_trace_spans_dropped_total{reason="queue_full",instance="a"}', values: 0x10 5+5x30}
     alert_rule_test:
       - {alertname: YrSpansDropped, eval_time: 10m}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -103,6 +104,14 @@ func (c *Client) AddActorSchema(ctx context.Context, set []byte) (page yr.ActorP
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	return page, c.sendBytes(ctx, http.MethodPut, "/yr/v1/actors/schema", nil, set, &page)
+}
+
+// ImportActors stores a batch of states from Spawn.
+func (c *Client) ImportActors(ctx context.Context, batch yr.ActorImport) (answer yr.ActorImportAnswer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, actorTimeout)
+	defer cancel()
+	body, _ := json.Marshal(batch) // cannot fail for this type
+	return answer, c.sendBytes(ctx, http.MethodPost, httpapi.ActorImportPath, nil, body, &answer)
 }
 
 // SpawnPort opens a Spawn port on the node (0: any port) for a program that listens on the port host. The port stays open until

@@ -12,3 +12,6 @@ type ApplicationEvent struct {
 	Outcome *appspec.Outcome `json:"outcome,omitempty"`
 	Error   *Error           `json:"error,omitempty"`
 }
+
+// TriggersPath begins all routes of triggers.
+const TriggersPath = "/yr/v1/triggers"

@@ -99,6 +99,12 @@ func (d *Deployer) Remaining(ctx context.Context, tenant yr.Tenant, application 
 	return r, err
 }
 
+// StartTasks starts a batch of a trigger's tasks. It can be repeated.
+func (d *Deployer) StartTasks(ctx context.Context, tenant yr.Tenant, application string, b controller.Batch) (left controller.Backlog, err error) {
+	err = d.request(ctx, tenant, http.MethodPost, "/batches?"+projectQuery(tenant, application).Encode(), b, &left)
+	return left, err
+}
+
 // Remove cancels an application's tasks, waits for their end, and deletes its tasks, schedules and actors. It can be
 // repeated.
 func (d *Deployer) Remove(ctx context.Context, tenant yr.Tenant, application string) error {

@@ -30,8 +30,9 @@ const (
 // host is a client of an SDK's server. It pools its own connections, because HTTP clients neither report whether a request was
 // sent, nor send it in one write, which the Node SDK needs.
 type host struct {
-	sdk, address string
-	head         string // the request head, up to the value of Content-Length
+	sdk, address  string
+	formerAddress string // where 0.5.0 called this SDK by default, if that differs
+	head          string // the request head, up to the value of Content-Length
 
 	mu     sync.Mutex
 	idle   []*hostConn // the most recently used last
@@ -51,7 +52,11 @@ type hostConn struct {
 // Connect returns the actors.Host that calls a registered program.
 func Connect(p actors.Program) actors.Host {
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(p.Port))
-	return &host{sdk: p.Dialect, address: address,
+	var former string
+	if p.Dialect == rustSDK && p.Port == defaultPort(rustSDK) {
+		former = net.JoinHostPort("127.0.0.1", strconv.Itoa(defaultPort("")))
+	}
+	return &host{sdk: p.Dialect, address: address, formerAddress: former,
 		head: "POST /api/v1/actors/actions HTTP/1.1\r\nHost: " + address + "\r\nContent-Type: " + contentType + "\r\nContent-Length: "}
 }
 
@@ -144,7 +149,11 @@ func (h *host) acquire(ctx context.Context) (c *hostConn, _ error) {
 		}
 		c.close()
 	}
-	conn, err := (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1}).DialContext(ctx, "tcp", h.address)
+	dialer := net.Dialer{Timeout: dialTimeout, KeepAlive: -1}
+	conn, err := dialer.DialContext(ctx, "tcp", h.address)
+	if h.formerAddress != "" && errors.Is(err, unix.ECONNREFUSED) {
+		conn, err = dialer.DialContext(ctx, "tcp", h.formerAddress)
+	}
 	if err != nil {
 		h.release(nil, false)
 		if errors.Is(err, unix.ECONNREFUSED) {

@@ -65,13 +65,31 @@ func (h *Handler) register(c *fasthttp.RequestCtx, hostPort int) {
 	if !read(c, &r) {
 		return
 	}
-	system, sdk := r.System.GetName(), r.Sdk.GetText()
+	system, sdk := r.System.GetName(), sdkOf(&r)
 	var types []*actors.Type
 	for name, definition := range r.System.GetDefinitions().GetByName() {
 		types = append(types, typeOf(system, name, definition))
 	}
 	err := h.Actors.Register(types, &actors.Program{System: system, Dialect: sdk, Port: cmp.Or(hostPort, defaultPort(sdk))})
-	reply(c, &pb.Accepted{Status: accepted, Proxy: &pb.Accepted_Proxy{Major: 1, Minor: 2, Name: "yr", Version: h.Version}}, err)
+	var status *pb.Status
+	if err == nil {
+		status, err = h.acceptance(&r)
+	}
+	reply(c, &pb.Accepted{Status: status, Proxy: &pb.Accepted_Proxy{Major: 1, Minor: 2, Name: "yr", Version: h.Version}}, err)
+}
+
+// acceptance returns the status of a successful registration, whose text has the warnings about its actors.
+func (h *Handler) acceptance(r *pb.Registration) (*pb.Status, error) {
+	types, err := h.Actors.Types()
+	status := &pb.Status{Code: pb.Status_OK, Text: accepted.Text}
+	for _, t := range types {
+		if _, own := r.System.GetDefinitions().GetByName()[t.Name]; own && t.System == r.System.GetName() {
+			for _, warning := range t.Warnings {
+				status.Text += "\nwarning: actor " + t.Name + ": " + warning
+			}
+		}
+	}
+	return status, err
 }
 
 func (h *Handler) spawn(c *fasthttp.RequestCtx, system string) {

@@ -3,8 +3,8 @@
 //
 // A registration does not say where its program listens, so the node infers that from the port at which it arrives.
 //
-// Besides what docs/spawn.md lists, it serves tags, metadata, init actions and the built-in get. The SDKs were tried
-// with their own examples (Python, Go) or tests (Java, and Node under Bun).
+// Besides what docs/spawn.md lists, it serves tags, metadata, init actions and the built-in get. test/spawn runs the SDKs
+// for Python, Node and Spring Boot. Those for Go and Java were tried with their own examples and tests.
 package spawn
 
 import (
@@ -61,7 +61,7 @@ func New(ctx context.Context, o Options) *Handler { return &Handler{Options: o, 
 func Addresses(ports []Port) string {
 	var all []string
 	for _, p := range ports {
-		host := "8090 or 8091"
+		host := "8090, 8091 or 8093"
 		if p.Host != 0 {
 			host = strconv.Itoa(p.Host)
 		}

@@ -28,7 +28,7 @@ import (
 
 const invokePath = systemPath + "/s/actors/x/invoke"
 
-// recorded is what Spawn's Python SDK has sent for test/testdata/spawn_app.py.
+// recorded is what Spawn's Python SDK has sent for test/spawn/testdata/spawn_app.py.
 func recorded(t testing.TB) map[string][]byte {
 	text, err := os.ReadFile("testdata/python-0.1.1.json")
 	require.NoError(t, err)
@@ -44,6 +44,7 @@ func recorded(t testing.TB) map[string][]byte {
 type proxy struct {
 	*testing.T
 	url      string
+	handler  *Handler
 	outsider atomic.Bool
 }
 
@@ -69,12 +70,12 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	})
 	require.NoError(t, a.Open(t.Context()))
 	p := &proxy{T: t, url: "http://" + l.Addr().String()}
-	handler := New(t.Context(), Options{
+	p.handler = New(t.Context(), Options{
 		Actors: a, Bound: func(l net.Listener) net.Listener { return l },
 		Admit: func(net.Conn) bool { return !p.outsider.Load() }, Idle: func(net.Conn, bool) {},
 	})
 	var serving sync.WaitGroup
-	serving.Go(func() { handler.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
+	serving.Go(func() { p.handler.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
 	t.Cleanup(func() {
 		_ = a.Close(context.WithoutCancel(t.Context()))
 		serving.Wait()
@@ -183,6 +184,81 @@ func TestBadHostsAndBadRequests(t *testing.T) {
 	p.post(403, invokePath, do, "Origin", "http://page.example")
 	p.outsider.Store(true)
 	p.post(403, invokePath, do)
+}
+
+func TestAProjectionIsFedAndWarned(t *testing.T) {
+	state, fed := &pb.Packed{Type: "cart", Data: []byte("tea")}, make(chan *pb.Turn, 1)
+	p := newProxy(t, func(w http.ResponseWriter, turn *pb.Turn) {
+		if turn.Actor.Name == "sales" {
+			fed <- turn
+		}
+		_, _ = w.Write(encode(&pb.Outcome{Context: &pb.Context{State: state}}))
+	})
+	subject := &pb.Projection_Subject{Actor: "cart", SourceAction: "buy", Action: []byte("count"), Start: &pb.Projection_Time{Seconds: 1}}
+	definitions := map[string]*pb.Definition{
+		"cart": {
+			Actions:  []*pb.Text{{Text: "buy"}},
+			Settings: &pb.Settings{Kind: pb.Settings_UNNAMED, Projection: &pb.Projection{Sourceable: true}},
+		},
+		"sales": {
+			Actions:  []*pb.Text{{Text: "count"}},
+			Settings: &pb.Settings{Kind: pb.Settings_PROJECTION, Projection: &pb.Projection{Subjects: []*pb.Projection_Subject{subject}}},
+		},
+	}
+	system := &pb.Registration_System{Name: "s", Definitions: &pb.Registration_Definitions{ByName: definitions}}
+	status := p.post(200, systemPath, encode(&pb.Registration{System: system})).Status
+	require.Equal(t, pb.Status_OK, status.Code)
+	require.Regexp(t, `^Accepted\nwarning: actor sales: .*no views.*\n.*replays nothing.*\n.*start_time.*$`, status.Text)
+
+	metadata := map[string]string{"user": "ada"}
+	p.post(200, invokePath, encode(&pb.Call{Action: "buy", Parent: "cart", Metadata: metadata}))
+	turn := <-fed
+	require.True(t, proto.Equal(state, turn.Value))
+	require.Equal(t, []any{"count", "x", metadata}, []any{turn.Action, turn.Caller.Name, turn.Context.Metadata})
+
+	_, unsupported := sourcesOf(&pb.Settings{Kind: pb.Settings_PROJECTION})
+	require.Contains(t, unsupported[len(unsupported)-1], "no subjects")
+	sources, unsupported := sourcesOf(&pb.Settings{Projection: definitions["sales"].Settings.Projection})
+	require.Empty(t, sources)
+	require.Contains(t, unsupported[0], "kind is not PROJECTION")
+}
+
+func TestAnImportUnpacksJSONAndNamesRefusals(t *testing.T) {
+	p := newProxy(t, nil)
+	packed, _ := pack(actors.Value{Type: actors.JSON, Data: []byte(`{"a":1}`)})
+	body, _ := json.Marshal(yr.ActorImport{States: []yr.ImportedState{
+		{Actor: yr.Actor{System: "s", Name: "x"}, Type: packed.Type, Data: packed.Data}, {Actor: yr.Actor{System: "s"}},
+	}})
+	w := httptest.NewRecorder()
+	p.handler.Import(w, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body)))
+	require.Regexp(t, `"imported".*"refused".*actor name`, w.Body.String())
+	for snapshot, err := range p.handler.Actors.History(yr.Actor{System: "s", Name: "x"}, 0) {
+		require.NoError(t, err)
+		require.Equal(t, actors.JSON, snapshot.Type)
+	}
+}
+
+func TestDefaultPortsOfSDKs(t *testing.T) {
+	for want, sdk := range map[int]*pb.Registration_Sdk{
+		8090: {Service: "nodejs_sdk"}, 8091: {Service: "jvm-spring-boot-sdk"}, 8093: {Service: "shop", Library: "spawn-rs"},
+	} {
+		require.Equal(t, want, defaultPort(sdkOf(&pb.Registration{Sdk: sdk})))
+	}
+}
+
+func TestAProgramInRustIsAlsoCalledAtItsFormerPort(t *testing.T) {
+	h := Connect(actors.Program{Dialect: rustSDK, Port: 8093}).(*host)
+	require.Equal(t, "127.0.0.1:8090", h.formerAddress)
+	require.Empty(t, Connect(actors.Program{Dialect: rustSDK, Port: 7000}).(*host).formerAddress)
+
+	former, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer former.Close()
+	h.address, h.formerAddress = "127.0.0.1:1", former.Addr().String()
+	c, err := h.acquire(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, former.Addr(), c.RemoteAddr())
+	h.release(c, false)
 }
 
 func TestQuirksOfSDKs(t *testing.T) {

@@ -2,6 +2,7 @@ package spawn
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -22,6 +23,7 @@ const (
 	pythonSDK = "spawn-python-sdk"
 	goSDK     = "spawn-go-sdk"
 	javaSDKs  = "jvm-"
+	rustSDK   = "spawn-rs"
 )
 
 const (
@@ -39,10 +41,20 @@ var (
 	decoding = proto.UnmarshalOptions{DiscardUnknown: true}
 )
 
+func sdkOf(r *pb.Registration) string {
+	if r.Sdk.GetLibrary() == rustSDK {
+		return rustSDK
+	}
+	return r.Sdk.GetService()
+}
+
 // defaultPort is where an SDK listens unless it is told otherwise.
 func defaultPort(sdk string) int {
-	if sdk == pythonSDK || strings.HasPrefix(sdk, javaSDKs) {
+	switch {
+	case sdk == pythonSDK, strings.HasPrefix(sdk, javaSDKs):
 		return 8091
+	case sdk == rustSDK:
+		return 8093
 	}
 	return 8090
 }
@@ -128,7 +140,37 @@ func typeOf(system, name string, d *pb.Definition) *actors.Type {
 			t.Topics[name] = append(t.Topics[name], action)
 		}
 	}
+	t.Sourceable = s.GetProjection().GetSourceable()
+	t.Sources, t.Unsupported = sourcesOf(s)
 	return t
+}
+
+// sourcesOf returns what feeds a projection, and says which of its settings have no effect.
+func sourcesOf(s *pb.Settings) (sources []actors.Source, unsupported []string) {
+	subjects := s.GetProjection().GetSubjects()
+	if s.GetKind() != pb.Settings_PROJECTION {
+		if len(subjects) > 0 {
+			return nil, []string{"its subjects have no effect, because its kind is not PROJECTION"}
+		}
+		return nil, nil
+	}
+	unsupported = []string{
+		"yr keeps no SQL table for a projection and answers no views; keep the results in its state",
+		"yr replays nothing, so it gets only the states of actions that run after its registration",
+	}
+	if len(subjects) == 0 {
+		unsupported = append(unsupported, "it gets no states, because its SDK has sent no subjects; yr reads no options of .proto files")
+	}
+	for _, subject := range subjects {
+		source := actors.Source{Type: subject.Actor, After: subject.SourceAction, Action: string(subject.Action)}
+		if !slices.Contains(sources, source) {
+			sources = append(sources, source)
+		}
+		if subject.Start.GetSeconds() != 0 {
+			unsupported = append(unsupported, fmt.Sprintf("the start_time of its subject %.40q has no effect", subject.Actor))
+		}
+	}
+	return sources, unsupported
 }
 
 // channelOf decodes a channel, which is a message or a plain string, depending on the protocol version. A message's first byte

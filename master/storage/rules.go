@@ -85,6 +85,10 @@ var rules = []rule{
 	{"applications/data/attempts/", Services, always, firstSegment},
 	{"applications/data/secrets/", Services, onCreation, firstSegment},
 	{"applications/data/snapshots/", Services, always, firstSegment},
+	{"applications/data/triggers/", Services, never, firstSegment}, // part of a release
+	{"applications/data/trigger-states/", Services, always, firstSegment},
+	{"applications/data/trigger-letters/", Services, always, firstSegment},
+	{"triggers/receipts/", Services, always, firstSegment},
 
 	{"jobs/states/", Jobs, onCreation, firstSegment},
 	{"jobs/logs/", Jobs, always, nobody},

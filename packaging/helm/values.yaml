@@ -66,6 +66,22 @@ shutdownDelaySeconds: 5
 # nodeResources (of the sidecar), nodeSelector, tolerations and affinity.
 spawnHosts: {}
 
+# Runs the ActorSystems, ActorHosts and Activators of Spawn that are in the release's namespace; see docs/spawn.md.
+# Permission to create them amounts to permission to read the namespace's Secrets, including the cluster's token.
+spawnOperator:
+  enabled: false
+  # The definitions of the three kinds, which all namespaces share. Set false if another release has installed them.
+  # They are kept after `helm uninstall`, because their removal would delete all such resources.
+  crds: true
+  # Of the node that is the sidecar of each ActorHost.
+  nodeResources: {}
+  # These are for the operator's pod, and for the pods that call actors on a schedule.
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
 masters:
   # 1, 3 or 5. It cannot be changed in a release that is installed.
   replicas: 3

@@ -38,6 +38,8 @@ type ActorTypeView struct {
 	Kind    string   `json:"kind"`
 	Actions []string `json:"actions"`
 	Hosts   []string `json:"hosts"` // NODE:PORT, or "workers"
+
+	Warnings []string `json:"warnings,omitempty"` // the parts of its definition that have no effect
 }
 
 // ActorPage is a part of a list whose length is not known.
@@ -72,4 +74,42 @@ type DeadLetterCount struct {
 type ActorRestored struct {
 	Revision uint64 `json:"revision"`
 	From     uint64 `json:"restored_from"`
+}
+
+// ActorImport is a batch of states from Spawn.
+type ActorImport struct {
+	States    []ImportedState `json:"states"`
+	Overwrite bool            `json:"overwrite,omitempty"` // replace states that actors had before their first import
+}
+
+// ImportedState is an actor's state as a protobuf message.
+type ImportedState struct {
+	Actor
+	Type string            `json:"type"` // the message's type URL
+	Data []byte            `json:"data"`
+	Tags map[string]string `json:"tags,omitempty"`
+}
+
+// ImportOutcome says what an import did with one state.
+type ImportOutcome string
+
+// The outcomes.
+const (
+	ImportWritten   ImportOutcome = "imported"  // the state is the actor's newest revision now
+	ImportUnchanged ImportOutcome = "unchanged" // an earlier import wrote the same state
+	ImportKept      ImportOutcome = "kept"      // the actor has changed its state since an earlier import
+	ImportConflict  ImportOutcome = "conflict"  // the actor has a state that no import wrote
+	ImportRefused   ImportOutcome = "refused"
+)
+
+// ImportResult is the outcome for one state.
+type ImportResult struct {
+	Outcome ImportOutcome `json:"outcome"`
+	Reason  string        `json:"reason,omitempty"` // of a refusal
+}
+
+// ActorImportAnswer answers an ActorImport.
+type ActorImportAnswer struct {
+	Results   []ImportResult `json:"results"`   // in the order of the states
+	Encrypted bool           `json:"encrypted"` // the node encrypts the states that it saves
 }

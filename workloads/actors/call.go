@@ -28,6 +28,7 @@ const (
 	verbEnsureOwner      // make sure that the activation is the only one
 	verbRestore          // restore request.Revision
 	verbDelete
+	verbImport // import Payload as the state, with Metadata as its tags
 )
 
 // request is an entry in a mailbox.
@@ -37,6 +38,8 @@ type request struct {
 	OneWay   bool   `json:"one_way,omitempty"` // acknowledged as soon as it is in the mailbox
 	Ack      *ack   `json:"receipt,omitempty"` // set for a stored message
 	Revision uint64 `json:"revision,omitempty"`
+
+	Overwrite bool `json:"overwrite,omitempty"` // see Actors.Import
 
 	forwarded bool
 	deadline  time.Time  // for the start of the turn
@@ -48,6 +51,8 @@ type reply struct {
 	Next     *Message `json:"next,omitempty"`
 	Revision uint64   `json:"revision,omitempty"`
 	ReadOnly bool     `json:"read_only,omitempty"` // the turn left the state as it was, and sent nothing
+
+	Import yr.ImportOutcome `json:"import,omitempty"`
 
 	err error
 }

@@ -24,6 +24,8 @@ type catalog struct {
 	nodes    map[yr.Node]*member
 	hosts    map[yr.Actor][]*program // by type
 
+	projections map[yr.Actor][]*Type // by the type of their source
+
 	systemTenants, topicTenants map[string][]yr.Tenant
 }
 
@@ -59,6 +61,7 @@ func (a *Actors) refresh() (*catalog, error) {
 		written: map[string]durable.Revision{}, types: map[yr.Actor]*Type{}, programs: map[string]*program{},
 		members: map[durable.Lease]*member{}, nodes: map[yr.Node]*member{}, hosts: map[yr.Actor][]*program{},
 		systemTenants: map[string][]yr.Tenant{}, topicTenants: map[string][]yr.Tenant{},
+		projections: map[yr.Actor][]*Type{},
 	}
 	var records []durable.Record
 	for page, err := range a.store.pages(catalogPrefix, "") {
@@ -111,6 +114,7 @@ func (a *Actors) addToCatalog(c, old *catalog, r durable.Record) (err error) {
 			t.tenant = code.Tenant
 		}
 		c.types[t.id()] = t
+		c.indexSources(t)
 		c.systemTenants[t.System] = append(c.systemTenants[t.System], t.Tenant())
 		for topic := range t.Topics {
 			c.topicTenants[topic] = append(c.topicTenants[topic], t.Tenant())

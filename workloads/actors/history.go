@@ -125,7 +125,7 @@ func (act *activation) erase() error {
 	unsubscribe := func() []durable.Write {
 		return unsubscriptions(act.Actor, act.a.catalog.Load().typeOf(act.Actor, act.typeName, ""))
 	}
-	act.head.Revision, act.head.Dropped, act.saveBy = 0, 0, time.Time{}
+	act.head.Revision, act.head.Dropped, act.head.Imported, act.saveBy = 0, 0, 0, time.Time{}
 	if err := act.save(unsubscribe()...); err != nil {
 		return err
 	}

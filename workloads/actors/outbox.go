@@ -28,6 +28,7 @@ type outbox struct {
 	limit   int
 	entries map[string]*outboxEntry
 	dead    map[string]bool // keys of dead letters
+	feeds   map[string]int  // the number of entries of each feed
 	queues  map[queueKey]*deliveryQueue
 	ready   []*deliveryQueue
 	senders int
@@ -76,6 +77,7 @@ type deliveryQueue struct {
 
 func newOutbox(a *Actors) *outbox {
 	o := &outbox{a: a, limit: MaxStoredMessages, entries: map[string]*outboxEntry{}, dead: map[string]bool{}, queues: map[queueKey]*deliveryQueue{}}
+	o.feeds = map[string]int{}
 	o.shares = outboxShares{
 		meter:   a.opt.Shares.Meter(quota.ActorMessages, share.Fixed(MaxStoredMessages)),
 		systems: map[string]systemCount{}, sending: map[yr.Tenant]int{}, parked: map[yr.Tenant][]*deliveryQueue{},
@@ -130,6 +132,7 @@ func (o *outbox) load() (revision durable.Revision, _ error) {
 	defer o.mu.Unlock()
 	clear(o.entries)
 	clear(o.dead)
+	clear(o.feeds)
 	for system, counted := range o.shares.systems {
 		o.count(system, -counted.messages)
 	}
@@ -190,6 +193,7 @@ func (o *outbox) add(entry *outboxEntry) {
 		o.queues[to] = entry.queue
 	}
 	o.entries[entry.key] = entry
+	o.countFeed(entry.key, 1)
 	heap.Push(entry.queue, entry)
 }
 
@@ -197,6 +201,7 @@ func (o *outbox) remove(entry *outboxEntry) {
 	if o.entries[entry.key] == entry {
 		delete(o.entries, entry.key)
 		o.countKey(entry.key, -1)
+		o.countFeed(entry.key, -1)
 		heap.Remove(entry.queue, entry.index)
 	}
 }

@@ -62,8 +62,8 @@ func (a *Actors) lookUp(r *request) (h head, t *Type, err error) {
 	if h, err = a.store.head(r.To); err != nil {
 		return h, nil, err
 	}
-	if r.Verb == verbDelete && h.at != 0 {
-		return h, &Type{System: r.To.System, Name: h.Type}, nil // deleting does not need a registered type
+	if r.Verb == verbDelete && h.at != 0 || r.Verb == verbImport && h.Type != "" {
+		return h, &Type{System: r.To.System, Name: h.Type}, nil // neither needs a registered type
 	}
 	if t, err = a.typeOf(r.To, h.Type, r.Spawn); err == nil {
 		t, err = a.typeFor(r, t.Name)

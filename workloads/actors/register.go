@@ -45,6 +45,9 @@ func (a *Actors) Register(types []*Type, p *Program) error {
 		return err
 	}
 	for _, t := range types {
+		for _, warning := range a.warnings(c, t) {
+			a.opt.Log.Warn().Stringer("actor", t.id()).Msg(warning)
+		}
 		if stored := c.types[t.id()]; stored != nil && stored.Backfill {
 			if err := a.backfill(c, stored); err != nil {
 				return fmt.Errorf("%s is registered, but some of its actors lack its new timers and topics, "+
@@ -110,7 +113,7 @@ func (a *Actors) DeleteMessages(systems, topics []string) error {
 	return nil
 }
 
-// Spawn creates an actor's head unless it exists. It neither activates the actor nor waits for it.
+// Spawn gives an actor its type, unless it has one. It neither activates the actor nor waits for it.
 func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 	if err := checkActor(id); err != nil {
 		return err
@@ -122,8 +125,14 @@ func (a *Actors) Spawn(ctx context.Context, id yr.Actor, parent string) error {
 	if err != nil {
 		return err
 	}
-	if _, err = a.store.setHead(id, head{Type: t.Name}); errors.Is(err, errMoved) {
-		return nil
+	for {
+		h, err := a.store.head(id)
+		if err != nil || h.Type != "" {
+			return err
+		}
+		h.Type = t.Name
+		if _, err = a.store.setHead(id, h); !errors.Is(err, errMoved) {
+			return err
+		}
 	}
-	return err
 }

@@ -60,10 +60,11 @@ func subscribers(topic string) string { return topicsPrefix + topic + sep }
 
 // head is the record that every write for an actor is conditional on.
 type head struct {
-	Type     string        `json:"type"`
+	Type     string        `json:"type"`               // empty after an import, until the actor is activated or spawned
 	Lease    durable.Lease `json:"lease,omitempty"`    // of the node where the actor is active
 	Revision uint64        `json:"revision,omitempty"` // the newest state revision
 	Dropped  uint64        `json:"dropped,omitempty"`  // revisions up to this one are gone
+	Imported uint64        `json:"imported,omitempty"` // the revision that the last import wrote
 
 	at durable.Revision // the record's revision; 0 if it does not exist
 }

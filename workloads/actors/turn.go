@@ -47,6 +47,8 @@ func (act *activation) serve(r *request) (reply, error) {
 		return act.restore(r.Revision)
 	case verbDelete:
 		return reply{}, act.erase()
+	case verbImport:
+		return act.importState(r)
 	}
 	t, err := act.a.typeFor(r, act.typeName)
 	if err != nil {
@@ -70,6 +72,9 @@ func (act *activation) serve(r *request) (reply, error) {
 	if t.runs(r.Action) {
 		if out, err = act.run(r.Message, t, r.hostDeadline(t)); err != nil {
 			return reply{}, err
+		}
+		if t.Sourceable {
+			out.Effects = append(out.Effects, act.a.catalog.Load().feed(t, &r.Message, out.State)...)
 		}
 	}
 	if err := act.a.translateEffects(t, out.Effects); err != nil {

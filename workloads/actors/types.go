@@ -83,6 +83,10 @@ type Type struct {
 	// Backfill is set by Register while existing actors may lack one of the Timers or Topics.
 	Backfill bool `json:"backfill,omitempty"`
 
+	Sourceable  bool     `json:"sourceable,omitempty"`  // projections may receive the states of its actors
+	Sources     []Source `json:"sources,omitempty"`     // make a Named type a projection
+	Unsupported []string `json:"unsupported,omitempty"` // sentences about what its program has asked for in vain
+
 	Initial  State         `json:"initial"`
 	Durable  bool          `json:"durable"`
 	Snapshot time.Duration `json:"snapshot"` // how long a change may stay unsaved

@@ -22,6 +22,7 @@ func (a *Actors) Types() ([]yr.ActorTypeView, error) {
 	views := []yr.ActorTypeView{}
 	for id, t := range c.types {
 		v := yr.ActorTypeView{System: t.System, Name: t.Name, Kind: string(t.Kind), Actions: t.Actions, Hosts: []string{}}
+		v.Warnings = a.warnings(c, t)
 		if t.Code != nil {
 			v.Hosts = append(v.Hosts, "workers")
 		}

@@ -21,6 +21,7 @@ import (
 	"yr/workloads/parts"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
+	"yr/workloads/triggers"
 )
 
 // Limits of one application.
@@ -76,6 +77,7 @@ type Options struct {
 	Registry *functions.Registry
 	Services Services
 	Parts    Parts
+	Triggers *triggers.Triggers
 	Workers  *pool.Workers   // run commands
 	Packages *packages.Store // stores the results of builds
 	Folders  *Folders        // nil if workers have no files

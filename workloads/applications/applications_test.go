@@ -24,6 +24,7 @@ import (
 	"yr/workloads/parts"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
+	"yr/workloads/triggers"
 )
 
 // These tests place faults between the steps of a change, on virtual time. test/tasks/test_applications.py has real workers.
@@ -87,7 +88,7 @@ func (c *cluster) node(name yr.Node, records durable.Store) *Applications {
 	}
 	member := ownership.New(ownership.Options{Node: name, Master: name == "master", Records: records, Nodes: nodes})
 	registry := functions.New(functions.Options{Records: records})
-	a := New(Options{Member: member, Registry: registry, Services: c, Parts: c})
+	a := New(Options{Member: member, Registry: registry, Services: c, Parts: c, Triggers: triggers.New(triggers.Options{Member: member})})
 	c.open(member)
 	c.open(registry)
 	c.open(a)

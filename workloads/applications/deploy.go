@@ -14,6 +14,7 @@ import (
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
 	"yr/workloads/parts"
+	"yr/workloads/triggers"
 )
 
 // Makes a release current: build and load it, run its release command,
@@ -30,6 +31,8 @@ type rollout struct {
 	classWarnings        []string
 	restoresSecrets      bool // a rollback takes the values of its target
 	switched             bool // false in a dry run
+
+	triggers []triggers.Spec // of the next release
 
 	notes      []string   // see notef
 	frontPages frontPages // of the old release
@@ -63,6 +66,9 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 		if err := r.noteUnlistedSecrets(ctx); err != nil {
 			return err
 		}
+		if err := r.checkBrokers(ctx); err != nil {
+			return err
+		}
 		r.progress = req.Progress
 		if err := r.install(ctx, req.Upgrade); err != nil {
 			return r.dryRun.explainInstallation(err)
@@ -71,6 +77,9 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 			return err
 		}
 		if err := r.load(ctx, req.DryRun); err != nil {
+			return err
+		}
+		if err := r.bindTriggers(); err != nil && !r.dryRun.hasFailed() {
 			return err
 		}
 		if err := r.pin(ctx); err != nil {
@@ -124,6 +133,9 @@ func (a *Applications) rollback(ctx context.Context, id ID, number int, by strin
 			if err := r.load(ctx, false); err != nil {
 				return fmt.Errorf("%w\n%s", err, strings.Join(r.notes, "\n"))
 			}
+		}
+		if err := r.bindTriggers(); err != nil {
+			return err
 		}
 		if err := r.checkClasses(ctx, new(false)); err != nil {
 			return err
@@ -186,6 +198,9 @@ func (r *rollout) prepare(ctx context.Context, given map[string]string) (err err
 	} else if r.newValues, err = r.store.resolveSecrets(ctx, r.next, given); err != nil {
 		return err
 	}
+	if err := r.resolveTriggers(); err != nil {
+		return err
+	}
 	values := r.valuesForWorkers()
 	if maps.Equal(r.oldValues, values) {
 		r.next.Snapshot = r.old.Snapshot
@@ -219,6 +234,10 @@ func (r *rollout) switchOver(ctx context.Context) error {
 }
 
 func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.Function) error {
+	triggerWrites, err := r.opt.Triggers.Replacement(ctx, r.id.Tenant, r.id.Name, r.triggers)
+	if err != nil {
+		return err
+	}
 	intentKey := r.id.key(intentsPrefix)
 	undo := intent{ID: r.id, Sequence: sequence, Files: r.old.Number > 0 && !r.old.readsSameFiles(r.next)}
 	if r.old.Number > 0 && slices.ContainsFunc(slices.Concat(r.old.Manifest.Services, r.next.Manifest.Services), runsOnce) {
@@ -256,11 +275,11 @@ func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.
 		return err
 	}
 	trial.release()
-	return r.commit(r.term, r.old.functions(checkSequence), services,
+	return r.commit(r.term, r.old.functions(checkSequence), services, append(triggerWrites,
 		put(r.id.key(headsPrefix), head{ID: r.id, Current: r.next.Number, Sequence: sequence}),
 		put(r.id.releaseKey(r.next.Number), r.next),
 		deletion(r.id.releaseKey(r.next.Number-KeptReleases)),
-		deletion(intentKey))
+		deletion(intentKey))...)
 }
 
 // activateEarly lets the services of a first release use its tasks and actors while they start. Later releases use those of

@@ -14,7 +14,9 @@ import (
 )
 
 // kinds are the kinds of differences, in the order in which they are listed.
-var kinds = []string{"code", "environment", "command", "package", "variable", "secret", "lasting", "service", "task", "schedule", "actor"}
+var kinds = []string{
+	"code", "environment", "command", "package", "variable", "secret", "lasting", "service", "task", "schedule", "actor", "trigger",
+}
 
 type (
 	item struct{ kind, name string }
@@ -88,6 +90,9 @@ func (r *release) inventory(secrets map[string]string) map[item]fields {
 	}
 	for _, actor := range r.Parts.Actors {
 		all[item{"actor", actor.Name}] = fieldsOf(actor, m.WithDefaults(actor.Options))
+	}
+	for _, t := range m.Triggers {
+		all[item{"trigger", t.Name}] = fieldsOf(t)
 	}
 	return all
 }

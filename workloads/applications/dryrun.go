@@ -92,6 +92,9 @@ func (r *rollout) noteStep(step string, err error) error {
 	return nil
 }
 
+// hasFailed reports whether a step of a dry run has failed, so that the release's parts may be unknown.
+func (d *dryRun) hasFailed() bool { return d != nil && len(d.Failed) > 0 }
+
 // explainInstallation adds to a failure that a private index may have lacked its token.
 func (d *dryRun) explainInstallation(err error) error {
 	if d == nil || len(d.Placeholders) == 0 {

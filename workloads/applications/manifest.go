@@ -41,6 +41,9 @@ func checkManifest(m *appspec.Manifest) error {
 			return fmt.Errorf("schedule %.60s: %w", s.Name, err)
 		}
 	}
+	if err := checkTriggerNames(m.Triggers); err != nil {
+		return err
+	}
 	if _, err := pyversion.Parse(m.Python); err != nil {
 		return err
 	}

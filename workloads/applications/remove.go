@@ -26,8 +26,12 @@ func (a *Applications) Remove(ctx context.Context, id ID, deleteData bool) error
 				return err
 			}
 		}
-		removing := put(id.key(intentsPrefix), intent{ID: id, Removing: true})
-		if err := c.commit(ctx, current.functions(checkSequence), nil, removing); err != nil {
+		writes, err := a.opt.Triggers.Replacement(ctx, id.Tenant, id.Name, nil)
+		if err != nil {
+			return err
+		}
+		writes = append(writes, put(id.key(intentsPrefix), intent{ID: id, Removing: true}))
+		if err := c.commit(ctx, current.functions(checkSequence), nil, writes...); err != nil {
 			return err
 		}
 		return c.completeRemoval()
@@ -63,11 +67,14 @@ func (c *change) completeRemoval() error {
 		deletion(c.id.key(attemptsPrefix)), deletion(c.id.key(intentsPrefix)))
 }
 
-// deleteData deletes the application's tasks, actors, snapshots and releases.
+// deleteData deletes the application's tasks, actors, triggers' records, snapshots and releases.
 func (c *change) deleteData() error {
 	ctx, cancel := context.WithTimeout(c.term, appspec.ChangeTimeout)
 	defer cancel()
 	if err := c.opt.Parts.Remove(ctx, c.id.Tenant, c.id.Name); err != nil {
+		return err
+	}
+	if err := c.opt.Triggers.Purge(ctx, c.id.Tenant, c.id.Name); err != nil {
 		return err
 	}
 	for _, prefix := range []string{snapshotsPrefix, releasesPrefix} {

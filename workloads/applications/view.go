@@ -63,7 +63,10 @@ func (a *Applications) read(ctx context.Context, id ID) (appspec.View, error) {
 			v.State, v.Problems = appspec.StateDegraded, []string{problem}
 		}
 	}
-	return v, nil
+	if len(current.Manifest.Triggers) > 0 {
+		err = a.addTriggers(ctx, &v)
+	}
+	return v, err
 }
 
 // History returns the kept releases, the newest first.

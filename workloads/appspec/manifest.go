@@ -39,6 +39,7 @@ type Manifest struct {
 	Services  []Service  `json:"services,omitempty"`
 	Entries   []Entry    `json:"entries,omitempty"`
 	Schedules []Schedule `json:"schedules,omitempty"`
+	Triggers  []Trigger  `json:"triggers,omitempty"`
 }
 
 // Service declares a handler, a web application or a command.

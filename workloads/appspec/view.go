@@ -28,7 +28,8 @@ type View struct {
 
 	Edition edition.Edition `json:"edition,omitempty"` // of the current release
 
-	Problems []string `json:"problems,omitempty"` // why it is degraded
+	Problems []string      `json:"problems,omitempty"` // why it is degraded
+	Triggers []TriggerView `json:"triggers,omitempty"`
 
 	Remaining *tasks.Remaining `json:"remaining,omitempty"` // not in lists and dry runs
 	Packages  []string         `json:"packages,omitempty"`  // NAME==VERSION with a comment; only when it is shown alone

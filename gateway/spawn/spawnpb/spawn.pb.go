@@ -79,10 +79,11 @@ func (Status_Code) EnumDescriptor() ([]byte, []int) {
 type Settings_Kind int32
 
 const (
-	Settings_UNSAID  Settings_Kind = 0
-	Settings_NAMED   Settings_Kind = 1
-	Settings_UNNAMED Settings_Kind = 2
-	Settings_POOLED  Settings_Kind = 3
+	Settings_UNSAID     Settings_Kind = 0
+	Settings_NAMED      Settings_Kind = 1
+	Settings_UNNAMED    Settings_Kind = 2
+	Settings_POOLED     Settings_Kind = 3
+	Settings_PROJECTION Settings_Kind = 6
 )
 
 // Enum value maps for Settings_Kind.
@@ -92,12 +93,14 @@ var (
 		1: "NAMED",
 		2: "UNNAMED",
 		3: "POOLED",
+		6: "PROJECTION",
 	}
 	Settings_Kind_value = map[string]int32{
-		"UNSAID":  0,
-		"NAMED":   1,
-		"UNNAMED": 2,
-		"POOLED":  3,
+		"UNSAID":     0,
+		"NAMED":      1,
+		"UNNAMED":    2,
+		"POOLED":     3,
+		"PROJECTION": 6,
 	}
 )
 
@@ -376,7 +379,7 @@ func (x *Status) GetText() string {
 
 type Registration struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sdk           *Text                  `protobuf:"bytes,1,opt,name=sdk,proto3" json:"sdk,omitempty"`
+	Sdk           *Registration_Sdk      `protobuf:"bytes,1,opt,name=sdk,proto3" json:"sdk,omitempty"`
 	System        *Registration_System   `protobuf:"bytes,2,opt,name=system,proto3" json:"system,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -412,7 +415,7 @@ func (*Registration) Descriptor() ([]byte, []int) {
 	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *Registration) GetSdk() *Text {
+func (x *Registration) GetSdk() *Registration_Sdk {
 	if x != nil {
 		return x.Sdk
 	}
@@ -561,6 +564,7 @@ type Settings struct {
 	Snapshot      *Settings_Strategy     `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Deactivate    *Settings_Strategy     `protobuf:"bytes,4,opt,name=deactivate,proto3" json:"deactivate,omitempty"`
 	MaxPool       int32                  `protobuf:"varint,6,opt,name=max_pool,json=maxPool,proto3" json:"max_pool,omitempty"`
+	Projection    *Projection            `protobuf:"bytes,7,opt,name=projection,proto3" json:"projection,omitempty"`
 	StateType     string                 `protobuf:"bytes,8,opt,name=state_type,json=stateType,proto3" json:"state_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -631,11 +635,70 @@ func (x *Settings) GetMaxPool() int32 {
 	return 0
 }
 
+func (x *Settings) GetProjection() *Projection {
+	if x != nil {
+		return x.Projection
+	}
+	return nil
+}
+
 func (x *Settings) GetStateType() string {
 	if x != nil {
 		return x.StateType
 	}
 	return ""
+}
+
+type Projection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Subjects      []*Projection_Subject  `protobuf:"bytes,1,rep,name=subjects,proto3" json:"subjects,omitempty"`
+	Sourceable    bool                   `protobuf:"varint,2,opt,name=sourceable,proto3" json:"sourceable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Projection) Reset() {
+	*x = Projection{}
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Projection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Projection) ProtoMessage() {}
+
+func (x *Projection) ProtoReflect() protoreflect.Message {
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Projection.ProtoReflect.Descriptor instead.
+func (*Projection) Descriptor() ([]byte, []int) {
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Projection) GetSubjects() []*Projection_Subject {
+	if x != nil {
+		return x.Subjects
+	}
+	return nil
+}
+
+func (x *Projection) GetSourceable() bool {
+	if x != nil {
+		return x.Sourceable
+	}
+	return false
 }
 
 // Accepted answers a Registration or a Spawn. With a status alone it is every route's refusal.
@@ -649,7 +712,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[9]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +724,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[9]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +737,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{9}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Accepted) GetStatus() *Status {
@@ -700,7 +763,7 @@ type Spawn struct {
 
 func (x *Spawn) Reset() {
 	*x = Spawn{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[10]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +775,7 @@ func (x *Spawn) String() string {
 func (*Spawn) ProtoMessage() {}
 
 func (x *Spawn) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[10]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +788,7 @@ func (x *Spawn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spawn.ProtoReflect.Descriptor instead.
 func (*Spawn) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{10}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Spawn) GetActors() []*Id {
@@ -744,7 +807,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[11]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +819,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[11]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +832,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{11}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Target) GetId() *Id {
@@ -797,7 +860,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[12]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +872,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[12]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +885,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{12}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Call) GetSystem() *Text {
@@ -908,7 +971,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[13]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +983,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[13]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +996,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{13}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Result) GetStatus() *Status {
@@ -984,7 +1047,7 @@ type Context struct {
 
 func (x *Context) Reset() {
 	*x = Context{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[14]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1059,7 @@ func (x *Context) String() string {
 func (*Context) ProtoMessage() {}
 
 func (x *Context) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[14]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1072,7 @@ func (x *Context) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Context.ProtoReflect.Descriptor instead.
 func (*Context) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{14}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Context) GetState() *Packed {
@@ -1061,7 +1124,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[15]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1136,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[15]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1149,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{15}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Turn) GetActor() *Id {
@@ -1144,7 +1207,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[16]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1219,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[16]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1232,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{16}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Outcome) GetContext() *Context {
@@ -1222,7 +1285,7 @@ type Workflow struct {
 
 func (x *Workflow) Reset() {
 	*x = Workflow{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[17]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1234,7 +1297,7 @@ func (x *Workflow) String() string {
 func (*Workflow) ProtoMessage() {}
 
 func (x *Workflow) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[17]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1247,7 +1310,7 @@ func (x *Workflow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Workflow.ProtoReflect.Descriptor instead.
 func (*Workflow) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{17}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Workflow) GetEffects() []*Workflow_Effect {
@@ -1315,7 +1378,7 @@ type Registration_System struct {
 
 func (x *Registration_System) Reset() {
 	*x = Registration_System{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[18]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1390,7 @@ func (x *Registration_System) String() string {
 func (*Registration_System) ProtoMessage() {}
 
 func (x *Registration_System) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[18]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1429,7 @@ type Registration_Definitions struct {
 
 func (x *Registration_Definitions) Reset() {
 	*x = Registration_Definitions{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[19]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1441,7 @@ func (x *Registration_Definitions) String() string {
 func (*Registration_Definitions) ProtoMessage() {}
 
 func (x *Registration_Definitions) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[19]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,6 +1464,58 @@ func (x *Registration_Definitions) GetByName() map[string]*Definition {
 	return nil
 }
 
+type Registration_Sdk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // the SDK's name, except that a program in Rust may set its own
+	Library       string                 `protobuf:"bytes,4,opt,name=library,proto3" json:"library,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Registration_Sdk) Reset() {
+	*x = Registration_Sdk{}
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Registration_Sdk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Registration_Sdk) ProtoMessage() {}
+
+func (x *Registration_Sdk) ProtoReflect() protoreflect.Message {
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Registration_Sdk.ProtoReflect.Descriptor instead.
+func (*Registration_Sdk) Descriptor() ([]byte, []int) {
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{5, 2}
+}
+
+func (x *Registration_Sdk) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Registration_Sdk) GetLibrary() string {
+	if x != nil {
+		return x.Library
+	}
+	return ""
+}
+
 type Definition_Initial struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tags          map[string]string      `protobuf:"bytes,1,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -1411,7 +1526,7 @@ type Definition_Initial struct {
 
 func (x *Definition_Initial) Reset() {
 	*x = Definition_Initial{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[21]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1423,7 +1538,7 @@ func (x *Definition_Initial) String() string {
 func (*Definition_Initial) ProtoMessage() {}
 
 func (x *Definition_Initial) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[21]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1578,7 @@ type Definition_Timer struct {
 
 func (x *Definition_Timer) Reset() {
 	*x = Definition_Timer{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[22]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1590,7 @@ func (x *Definition_Timer) String() string {
 func (*Definition_Timer) ProtoMessage() {}
 
 func (x *Definition_Timer) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[22]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1630,7 @@ type Definition_Extras struct {
 
 func (x *Definition_Extras) Reset() {
 	*x = Definition_Extras{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[23]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1527,7 +1642,7 @@ func (x *Definition_Extras) String() string {
 func (*Definition_Extras) ProtoMessage() {}
 
 func (x *Definition_Extras) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[23]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1681,7 @@ type Settings_Span struct {
 
 func (x *Settings_Span) Reset() {
 	*x = Settings_Span{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[26]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1578,7 +1693,7 @@ func (x *Settings_Span) String() string {
 func (*Settings_Span) ProtoMessage() {}
 
 func (x *Settings_Span) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[26]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1725,7 @@ type Settings_Strategy struct {
 
 func (x *Settings_Strategy) Reset() {
 	*x = Settings_Strategy{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[27]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1737,7 @@ func (x *Settings_Strategy) String() string {
 func (*Settings_Strategy) ProtoMessage() {}
 
 func (x *Settings_Strategy) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[27]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,6 +1760,118 @@ func (x *Settings_Strategy) GetAfter() *Settings_Span {
 	return nil
 }
 
+type Projection_Time struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seconds       int64                  `protobuf:"varint,1,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Projection_Time) Reset() {
+	*x = Projection_Time{}
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Projection_Time) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Projection_Time) ProtoMessage() {}
+
+func (x *Projection_Time) ProtoReflect() protoreflect.Message {
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Projection_Time.ProtoReflect.Descriptor instead.
+func (*Projection_Time) Descriptor() ([]byte, []int) {
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{9, 0}
+}
+
+func (x *Projection_Time) GetSeconds() int64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
+type Projection_Subject struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Actor         string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	SourceAction  string                 `protobuf:"bytes,2,opt,name=source_action,json=sourceAction,proto3" json:"source_action,omitempty"`
+	Action        []byte                 `protobuf:"bytes,3,opt,name=action,proto3" json:"action,omitempty"` // not a string, because one generation has a time here, which must not fail the registration
+	Start         *Projection_Time       `protobuf:"bytes,4,opt,name=start,proto3" json:"start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Projection_Subject) Reset() {
+	*x = Projection_Subject{}
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Projection_Subject) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Projection_Subject) ProtoMessage() {}
+
+func (x *Projection_Subject) ProtoReflect() protoreflect.Message {
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Projection_Subject.ProtoReflect.Descriptor instead.
+func (*Projection_Subject) Descriptor() ([]byte, []int) {
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{9, 1}
+}
+
+func (x *Projection_Subject) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *Projection_Subject) GetSourceAction() string {
+	if x != nil {
+		return x.SourceAction
+	}
+	return ""
+}
+
+func (x *Projection_Subject) GetAction() []byte {
+	if x != nil {
+		return x.Action
+	}
+	return nil
+}
+
+func (x *Projection_Subject) GetStart() *Projection_Time {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
 type Accepted_Proxy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Major         int32                  `protobuf:"varint,1,opt,name=major,proto3" json:"major,omitempty"`
@@ -1657,7 +1884,7 @@ type Accepted_Proxy struct {
 
 func (x *Accepted_Proxy) Reset() {
 	*x = Accepted_Proxy{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[28]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1896,7 @@ func (x *Accepted_Proxy) String() string {
 func (*Accepted_Proxy) ProtoMessage() {}
 
 func (x *Accepted_Proxy) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[28]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1909,7 @@ func (x *Accepted_Proxy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted_Proxy.ProtoReflect.Descriptor instead.
 func (*Accepted_Proxy) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{9, 0}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{10, 0}
 }
 
 func (x *Accepted_Proxy) GetMajor() int32 {
@@ -1722,7 +1949,7 @@ type Workflow_Effect struct {
 
 func (x *Workflow_Effect) Reset() {
 	*x = Workflow_Effect{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[32]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1734,7 +1961,7 @@ func (x *Workflow_Effect) String() string {
 func (*Workflow_Effect) ProtoMessage() {}
 
 func (x *Workflow_Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[32]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1747,7 +1974,7 @@ func (x *Workflow_Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Workflow_Effect.ProtoReflect.Descriptor instead.
 func (*Workflow_Effect) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{17, 0}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *Workflow_Effect) GetCall() *Call {
@@ -1769,7 +1996,7 @@ type Workflow_Broadcast struct {
 
 func (x *Workflow_Broadcast) Reset() {
 	*x = Workflow_Broadcast{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[33]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +2008,7 @@ func (x *Workflow_Broadcast) String() string {
 func (*Workflow_Broadcast) ProtoMessage() {}
 
 func (x *Workflow_Broadcast) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[33]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +2021,7 @@ func (x *Workflow_Broadcast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Workflow_Broadcast.ProtoReflect.Descriptor instead.
 func (*Workflow_Broadcast) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{17, 1}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{18, 1}
 }
 
 func (x *Workflow_Broadcast) GetTopic() string {
@@ -1836,7 +2063,7 @@ type Workflow_Hop struct {
 
 func (x *Workflow_Hop) Reset() {
 	*x = Workflow_Hop{}
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[34]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +2075,7 @@ func (x *Workflow_Hop) String() string {
 func (*Workflow_Hop) ProtoMessage() {}
 
 func (x *Workflow_Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_gateway_spawn_spawn_proto_msgTypes[34]
+	mi := &file_gateway_spawn_spawn_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +2088,7 @@ func (x *Workflow_Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Workflow_Hop.ProtoReflect.Descriptor instead.
 func (*Workflow_Hop) Descriptor() ([]byte, []int) {
-	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{17, 2}
+	return file_gateway_spawn_spawn_proto_rawDescGZIP(), []int{18, 2}
 }
 
 func (x *Workflow_Hop) GetActor() string {
@@ -1907,9 +2134,9 @@ const file_gateway_spawn_spawn_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\x06\n" +
 	"\x02OK\x10\x01\x12\x13\n" +
 	"\x0fACTOR_NOT_FOUND\x10\x02\x12\t\n" +
-	"\x05ERROR\x10\x03\"\xf5\x02\n" +
-	"\fRegistration\x12 \n" +
-	"\x03sdk\x18\x01 \x01(\v2\x0e.yr.spawn.TextR\x03sdk\x125\n" +
+	"\x05ERROR\x10\x03\"\xbc\x03\n" +
+	"\fRegistration\x12,\n" +
+	"\x03sdk\x18\x01 \x01(\v2\x1a.yr.spawn.Registration.SdkR\x03sdk\x125\n" +
 	"\x06system\x18\x02 \x01(\v2\x1d.yr.spawn.Registration.SystemR\x06system\x1ab\n" +
 	"\x06System\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12D\n" +
@@ -1918,7 +2145,10 @@ const file_gateway_spawn_spawn_proto_rawDesc = "" +
 	"\aby_name\x18\x01 \x03(\v2..yr.spawn.Registration.Definitions.ByNameEntryR\x06byName\x1aO\n" +
 	"\vByNameEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.yr.spawn.DefinitionR\x05value:\x028\x01\"\x8c\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.yr.spawn.DefinitionR\x05value:\x028\x01\x1a9\n" +
+	"\x03Sdk\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
+	"\alibrary\x18\x04 \x01(\tR\alibrary\"\x8c\x05\n" +
 	"\n" +
 	"Definition\x126\n" +
 	"\ainitial\x18\x02 \x01(\v2\x1c.yr.spawn.Definition.InitialR\ainitial\x12.\n" +
@@ -1943,7 +2173,7 @@ const file_gateway_spawn_spawn_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"7\n" +
 	"\aChannel\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x16\n" +
-	"\x06action\x18\x02 \x01(\tR\x06action\"\x8e\x03\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\"\xd4\x03\n" +
 	"\bSettings\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.yr.spawn.Settings.KindR\x04kind\x12\x1a\n" +
 	"\bstateful\x18\x02 \x01(\bR\bstateful\x127\n" +
@@ -1951,20 +2181,38 @@ const file_gateway_spawn_spawn_proto_rawDesc = "" +
 	"\n" +
 	"deactivate\x18\x04 \x01(\v2\x1b.yr.spawn.Settings.StrategyR\n" +
 	"deactivate\x12\x19\n" +
-	"\bmax_pool\x18\x06 \x01(\x05R\amaxPool\x12\x1d\n" +
+	"\bmax_pool\x18\x06 \x01(\x05R\amaxPool\x124\n" +
+	"\n" +
+	"projection\x18\a \x01(\v2\x14.yr.spawn.ProjectionR\n" +
+	"projection\x12\x1d\n" +
 	"\n" +
 	"state_type\x18\b \x01(\tR\tstateType\x1a\x16\n" +
 	"\x04Span\x12\x0e\n" +
 	"\x02ms\x18\x01 \x01(\x03R\x02ms\x1a9\n" +
 	"\bStrategy\x12-\n" +
-	"\x05after\x18\x01 \x01(\v2\x17.yr.spawn.Settings.SpanR\x05after\"6\n" +
+	"\x05after\x18\x01 \x01(\v2\x17.yr.spawn.Settings.SpanR\x05after\"F\n" +
 	"\x04Kind\x12\n" +
 	"\n" +
 	"\x06UNSAID\x10\x00\x12\t\n" +
 	"\x05NAMED\x10\x01\x12\v\n" +
 	"\aUNNAMED\x10\x02\x12\n" +
 	"\n" +
-	"\x06POOLED\x10\x03\"\xc7\x01\n" +
+	"\x06POOLED\x10\x03\x12\x0e\n" +
+	"\n" +
+	"PROJECTION\x10\x06\"\x98\x02\n" +
+	"\n" +
+	"Projection\x128\n" +
+	"\bsubjects\x18\x01 \x03(\v2\x1c.yr.spawn.Projection.SubjectR\bsubjects\x12\x1e\n" +
+	"\n" +
+	"sourceable\x18\x02 \x01(\bR\n" +
+	"sourceable\x1a \n" +
+	"\x04Time\x12\x18\n" +
+	"\aseconds\x18\x01 \x01(\x03R\aseconds\x1a\x8d\x01\n" +
+	"\aSubject\x12\x14\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\x12#\n" +
+	"\rsource_action\x18\x02 \x01(\tR\fsourceAction\x12\x16\n" +
+	"\x06action\x18\x03 \x01(\fR\x06action\x12/\n" +
+	"\x05start\x18\x04 \x01(\v2\x19.yr.spawn.Projection.TimeR\x05start\"\xc7\x01\n" +
 	"\bAccepted\x12(\n" +
 	"\x06status\x18\x01 \x01(\v2\x10.yr.spawn.StatusR\x06status\x12.\n" +
 	"\x05proxy\x18\x02 \x01(\v2\x18.yr.spawn.Accepted.ProxyR\x05proxy\x1aa\n" +
@@ -2055,7 +2303,7 @@ func file_gateway_spawn_spawn_proto_rawDescGZIP() []byte {
 }
 
 var file_gateway_spawn_spawn_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_gateway_spawn_spawn_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_gateway_spawn_spawn_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_gateway_spawn_spawn_proto_goTypes = []any{
 	(Status_Code)(0),                 // 0: yr.spawn.Status.Code
 	(Settings_Kind)(0),               // 1: yr.spawn.Settings.Kind
@@ -2068,94 +2316,101 @@ var file_gateway_spawn_spawn_proto_goTypes = []any{
 	(*Definition)(nil),               // 8: yr.spawn.Definition
 	(*Channel)(nil),                  // 9: yr.spawn.Channel
 	(*Settings)(nil),                 // 10: yr.spawn.Settings
-	(*Accepted)(nil),                 // 11: yr.spawn.Accepted
-	(*Spawn)(nil),                    // 12: yr.spawn.Spawn
-	(*Target)(nil),                   // 13: yr.spawn.Target
-	(*Call)(nil),                     // 14: yr.spawn.Call
-	(*Result)(nil),                   // 15: yr.spawn.Result
-	(*Context)(nil),                  // 16: yr.spawn.Context
-	(*Turn)(nil),                     // 17: yr.spawn.Turn
-	(*Outcome)(nil),                  // 18: yr.spawn.Outcome
-	(*Workflow)(nil),                 // 19: yr.spawn.Workflow
-	(*Registration_System)(nil),      // 20: yr.spawn.Registration.System
-	(*Registration_Definitions)(nil), // 21: yr.spawn.Registration.Definitions
-	nil,                              // 22: yr.spawn.Registration.Definitions.ByNameEntry
-	(*Definition_Initial)(nil),       // 23: yr.spawn.Definition.Initial
-	(*Definition_Timer)(nil),         // 24: yr.spawn.Definition.Timer
-	(*Definition_Extras)(nil),        // 25: yr.spawn.Definition.Extras
-	nil,                              // 26: yr.spawn.Definition.Initial.TagsEntry
-	nil,                              // 27: yr.spawn.Definition.Extras.TagsEntry
-	(*Settings_Span)(nil),            // 28: yr.spawn.Settings.Span
-	(*Settings_Strategy)(nil),        // 29: yr.spawn.Settings.Strategy
-	(*Accepted_Proxy)(nil),           // 30: yr.spawn.Accepted.Proxy
-	nil,                              // 31: yr.spawn.Call.MetadataEntry
-	nil,                              // 32: yr.spawn.Context.MetadataEntry
-	nil,                              // 33: yr.spawn.Context.TagsEntry
-	(*Workflow_Effect)(nil),          // 34: yr.spawn.Workflow.Effect
-	(*Workflow_Broadcast)(nil),       // 35: yr.spawn.Workflow.Broadcast
-	(*Workflow_Hop)(nil),             // 36: yr.spawn.Workflow.Hop
+	(*Projection)(nil),               // 11: yr.spawn.Projection
+	(*Accepted)(nil),                 // 12: yr.spawn.Accepted
+	(*Spawn)(nil),                    // 13: yr.spawn.Spawn
+	(*Target)(nil),                   // 14: yr.spawn.Target
+	(*Call)(nil),                     // 15: yr.spawn.Call
+	(*Result)(nil),                   // 16: yr.spawn.Result
+	(*Context)(nil),                  // 17: yr.spawn.Context
+	(*Turn)(nil),                     // 18: yr.spawn.Turn
+	(*Outcome)(nil),                  // 19: yr.spawn.Outcome
+	(*Workflow)(nil),                 // 20: yr.spawn.Workflow
+	(*Registration_System)(nil),      // 21: yr.spawn.Registration.System
+	(*Registration_Definitions)(nil), // 22: yr.spawn.Registration.Definitions
+	(*Registration_Sdk)(nil),         // 23: yr.spawn.Registration.Sdk
+	nil,                              // 24: yr.spawn.Registration.Definitions.ByNameEntry
+	(*Definition_Initial)(nil),       // 25: yr.spawn.Definition.Initial
+	(*Definition_Timer)(nil),         // 26: yr.spawn.Definition.Timer
+	(*Definition_Extras)(nil),        // 27: yr.spawn.Definition.Extras
+	nil,                              // 28: yr.spawn.Definition.Initial.TagsEntry
+	nil,                              // 29: yr.spawn.Definition.Extras.TagsEntry
+	(*Settings_Span)(nil),            // 30: yr.spawn.Settings.Span
+	(*Settings_Strategy)(nil),        // 31: yr.spawn.Settings.Strategy
+	(*Projection_Time)(nil),          // 32: yr.spawn.Projection.Time
+	(*Projection_Subject)(nil),       // 33: yr.spawn.Projection.Subject
+	(*Accepted_Proxy)(nil),           // 34: yr.spawn.Accepted.Proxy
+	nil,                              // 35: yr.spawn.Call.MetadataEntry
+	nil,                              // 36: yr.spawn.Context.MetadataEntry
+	nil,                              // 37: yr.spawn.Context.TagsEntry
+	(*Workflow_Effect)(nil),          // 38: yr.spawn.Workflow.Effect
+	(*Workflow_Broadcast)(nil),       // 39: yr.spawn.Workflow.Broadcast
+	(*Workflow_Hop)(nil),             // 40: yr.spawn.Workflow.Hop
 }
 var file_gateway_spawn_spawn_proto_depIdxs = []int32{
 	0,  // 0: yr.spawn.Status.code:type_name -> yr.spawn.Status.Code
-	4,  // 1: yr.spawn.Registration.sdk:type_name -> yr.spawn.Text
-	20, // 2: yr.spawn.Registration.system:type_name -> yr.spawn.Registration.System
-	23, // 3: yr.spawn.Definition.initial:type_name -> yr.spawn.Definition.Initial
+	23, // 1: yr.spawn.Registration.sdk:type_name -> yr.spawn.Registration.Sdk
+	21, // 2: yr.spawn.Registration.system:type_name -> yr.spawn.Registration.System
+	25, // 3: yr.spawn.Definition.initial:type_name -> yr.spawn.Definition.Initial
 	10, // 4: yr.spawn.Definition.settings:type_name -> yr.spawn.Settings
 	4,  // 5: yr.spawn.Definition.actions:type_name -> yr.spawn.Text
-	24, // 6: yr.spawn.Definition.timers:type_name -> yr.spawn.Definition.Timer
-	25, // 7: yr.spawn.Definition.extras:type_name -> yr.spawn.Definition.Extras
+	26, // 6: yr.spawn.Definition.timers:type_name -> yr.spawn.Definition.Timer
+	27, // 7: yr.spawn.Definition.extras:type_name -> yr.spawn.Definition.Extras
 	1,  // 8: yr.spawn.Settings.kind:type_name -> yr.spawn.Settings.Kind
-	29, // 9: yr.spawn.Settings.snapshot:type_name -> yr.spawn.Settings.Strategy
-	29, // 10: yr.spawn.Settings.deactivate:type_name -> yr.spawn.Settings.Strategy
-	6,  // 11: yr.spawn.Accepted.status:type_name -> yr.spawn.Status
-	30, // 12: yr.spawn.Accepted.proxy:type_name -> yr.spawn.Accepted.Proxy
-	5,  // 13: yr.spawn.Spawn.actors:type_name -> yr.spawn.Id
-	5,  // 14: yr.spawn.Target.id:type_name -> yr.spawn.Id
-	4,  // 15: yr.spawn.Call.system:type_name -> yr.spawn.Text
-	13, // 16: yr.spawn.Call.actor:type_name -> yr.spawn.Target
-	2,  // 17: yr.spawn.Call.value:type_name -> yr.spawn.Packed
-	5,  // 18: yr.spawn.Call.caller:type_name -> yr.spawn.Id
-	3,  // 19: yr.spawn.Call.nothing:type_name -> yr.spawn.Nothing
-	31, // 20: yr.spawn.Call.metadata:type_name -> yr.spawn.Call.MetadataEntry
-	6,  // 21: yr.spawn.Result.status:type_name -> yr.spawn.Status
-	4,  // 22: yr.spawn.Result.system:type_name -> yr.spawn.Text
-	13, // 23: yr.spawn.Result.actor:type_name -> yr.spawn.Target
-	2,  // 24: yr.spawn.Result.value:type_name -> yr.spawn.Packed
-	3,  // 25: yr.spawn.Result.nothing:type_name -> yr.spawn.Nothing
-	2,  // 26: yr.spawn.Context.state:type_name -> yr.spawn.Packed
-	5,  // 27: yr.spawn.Context.caller:type_name -> yr.spawn.Id
-	5,  // 28: yr.spawn.Context.self:type_name -> yr.spawn.Id
-	32, // 29: yr.spawn.Context.metadata:type_name -> yr.spawn.Context.MetadataEntry
-	33, // 30: yr.spawn.Context.tags:type_name -> yr.spawn.Context.TagsEntry
-	5,  // 31: yr.spawn.Turn.actor:type_name -> yr.spawn.Id
-	16, // 32: yr.spawn.Turn.context:type_name -> yr.spawn.Context
-	2,  // 33: yr.spawn.Turn.value:type_name -> yr.spawn.Packed
-	3,  // 34: yr.spawn.Turn.nothing:type_name -> yr.spawn.Nothing
-	5,  // 35: yr.spawn.Turn.caller:type_name -> yr.spawn.Id
-	16, // 36: yr.spawn.Outcome.context:type_name -> yr.spawn.Context
-	2,  // 37: yr.spawn.Outcome.value:type_name -> yr.spawn.Packed
-	19, // 38: yr.spawn.Outcome.workflow:type_name -> yr.spawn.Workflow
-	3,  // 39: yr.spawn.Outcome.nothing:type_name -> yr.spawn.Nothing
-	34, // 40: yr.spawn.Workflow.effects:type_name -> yr.spawn.Workflow.Effect
-	35, // 41: yr.spawn.Workflow.broadcast:type_name -> yr.spawn.Workflow.Broadcast
-	36, // 42: yr.spawn.Workflow.pipe:type_name -> yr.spawn.Workflow.Hop
-	36, // 43: yr.spawn.Workflow.forward:type_name -> yr.spawn.Workflow.Hop
-	21, // 44: yr.spawn.Registration.System.definitions:type_name -> yr.spawn.Registration.Definitions
-	22, // 45: yr.spawn.Registration.Definitions.by_name:type_name -> yr.spawn.Registration.Definitions.ByNameEntry
-	8,  // 46: yr.spawn.Registration.Definitions.ByNameEntry.value:type_name -> yr.spawn.Definition
-	26, // 47: yr.spawn.Definition.Initial.tags:type_name -> yr.spawn.Definition.Initial.TagsEntry
-	2,  // 48: yr.spawn.Definition.Initial.state:type_name -> yr.spawn.Packed
-	4,  // 49: yr.spawn.Definition.Timer.action:type_name -> yr.spawn.Text
-	27, // 50: yr.spawn.Definition.Extras.tags:type_name -> yr.spawn.Definition.Extras.TagsEntry
-	28, // 51: yr.spawn.Settings.Strategy.after:type_name -> yr.spawn.Settings.Span
-	14, // 52: yr.spawn.Workflow.Effect.call:type_name -> yr.spawn.Call
-	2,  // 53: yr.spawn.Workflow.Broadcast.value:type_name -> yr.spawn.Packed
-	3,  // 54: yr.spawn.Workflow.Broadcast.nothing:type_name -> yr.spawn.Nothing
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	31, // 9: yr.spawn.Settings.snapshot:type_name -> yr.spawn.Settings.Strategy
+	31, // 10: yr.spawn.Settings.deactivate:type_name -> yr.spawn.Settings.Strategy
+	11, // 11: yr.spawn.Settings.projection:type_name -> yr.spawn.Projection
+	33, // 12: yr.spawn.Projection.subjects:type_name -> yr.spawn.Projection.Subject
+	6,  // 13: yr.spawn.Accepted.status:type_name -> yr.spawn.Status
+	34, // 14: yr.spawn.Accepted.proxy:type_name -> yr.spawn.Accepted.Proxy
+	5,  // 15: yr.spawn.Spawn.actors:type_name -> yr.spawn.Id
+	5,  // 16: yr.spawn.Target.id:type_name -> yr.spawn.Id
+	4,  // 17: yr.spawn.Call.system:type_name -> yr.spawn.Text
+	14, // 18: yr.spawn.Call.actor:type_name -> yr.spawn.Target
+	2,  // 19: yr.spawn.Call.value:type_name -> yr.spawn.Packed
+	5,  // 20: yr.spawn.Call.caller:type_name -> yr.spawn.Id
+	3,  // 21: yr.spawn.Call.nothing:type_name -> yr.spawn.Nothing
+	35, // 22: yr.spawn.Call.metadata:type_name -> yr.spawn.Call.MetadataEntry
+	6,  // 23: yr.spawn.Result.status:type_name -> yr.spawn.Status
+	4,  // 24: yr.spawn.Result.system:type_name -> yr.spawn.Text
+	14, // 25: yr.spawn.Result.actor:type_name -> yr.spawn.Target
+	2,  // 26: yr.spawn.Result.value:type_name -> yr.spawn.Packed
+	3,  // 27: yr.spawn.Result.nothing:type_name -> yr.spawn.Nothing
+	2,  // 28: yr.spawn.Context.state:type_name -> yr.spawn.Packed
+	5,  // 29: yr.spawn.Context.caller:type_name -> yr.spawn.Id
+	5,  // 30: yr.spawn.Context.self:type_name -> yr.spawn.Id
+	36, // 31: yr.spawn.Context.metadata:type_name -> yr.spawn.Context.MetadataEntry
+	37, // 32: yr.spawn.Context.tags:type_name -> yr.spawn.Context.TagsEntry
+	5,  // 33: yr.spawn.Turn.actor:type_name -> yr.spawn.Id
+	17, // 34: yr.spawn.Turn.context:type_name -> yr.spawn.Context
+	2,  // 35: yr.spawn.Turn.value:type_name -> yr.spawn.Packed
+	3,  // 36: yr.spawn.Turn.nothing:type_name -> yr.spawn.Nothing
+	5,  // 37: yr.spawn.Turn.caller:type_name -> yr.spawn.Id
+	17, // 38: yr.spawn.Outcome.context:type_name -> yr.spawn.Context
+	2,  // 39: yr.spawn.Outcome.value:type_name -> yr.spawn.Packed
+	20, // 40: yr.spawn.Outcome.workflow:type_name -> yr.spawn.Workflow
+	3,  // 41: yr.spawn.Outcome.nothing:type_name -> yr.spawn.Nothing
+	38, // 42: yr.spawn.Workflow.effects:type_name -> yr.spawn.Workflow.Effect
+	39, // 43: yr.spawn.Workflow.broadcast:type_name -> yr.spawn.Workflow.Broadcast
+	40, // 44: yr.spawn.Workflow.pipe:type_name -> yr.spawn.Workflow.Hop
+	40, // 45: yr.spawn.Workflow.forward:type_name -> yr.spawn.Workflow.Hop
+	22, // 46: yr.spawn.Registration.System.definitions:type_name -> yr.spawn.Registration.Definitions
+	24, // 47: yr.spawn.Registration.Definitions.by_name:type_name -> yr.spawn.Registration.Definitions.ByNameEntry
+	8,  // 48: yr.spawn.Registration.Definitions.ByNameEntry.value:type_name -> yr.spawn.Definition
+	28, // 49: yr.spawn.Definition.Initial.tags:type_name -> yr.spawn.Definition.Initial.TagsEntry
+	2,  // 50: yr.spawn.Definition.Initial.state:type_name -> yr.spawn.Packed
+	4,  // 51: yr.spawn.Definition.Timer.action:type_name -> yr.spawn.Text
+	29, // 52: yr.spawn.Definition.Extras.tags:type_name -> yr.spawn.Definition.Extras.TagsEntry
+	30, // 53: yr.spawn.Settings.Strategy.after:type_name -> yr.spawn.Settings.Span
+	32, // 54: yr.spawn.Projection.Subject.start:type_name -> yr.spawn.Projection.Time
+	15, // 55: yr.spawn.Workflow.Effect.call:type_name -> yr.spawn.Call
+	2,  // 56: yr.spawn.Workflow.Broadcast.value:type_name -> yr.spawn.Packed
+	3,  // 57: yr.spawn.Workflow.Broadcast.nothing:type_name -> yr.spawn.Nothing
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_gateway_spawn_spawn_proto_init() }
@@ -2163,7 +2418,7 @@ func file_gateway_spawn_spawn_proto_init() {
 	if File_gateway_spawn_spawn_proto != nil {
 		return
 	}
-	file_gateway_spawn_spawn_proto_msgTypes[17].OneofWrappers = []any{
+	file_gateway_spawn_spawn_proto_msgTypes[18].OneofWrappers = []any{
 		(*Workflow_Pipe)(nil),
 		(*Workflow_Forward)(nil),
 	}
@@ -2173,7 +2428,7 @@ func file_gateway_spawn_spawn_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gateway_spawn_spawn_proto_rawDesc), len(file_gateway_spawn_spawn_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   35,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

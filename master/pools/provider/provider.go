@@ -32,7 +32,7 @@ func New(pool *config.Pool) Provider {
 	case "slurm":
 		return slurm{pool}
 	case "kubernetes":
-		return &kubernetes{pool: pool, accountDir: serviceAccountDir}
+		return &kubernetes{pool}
 	}
 	return command{pool}
 }

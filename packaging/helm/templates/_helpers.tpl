@@ -36,8 +36,8 @@ labels: {{- include "yr.labels" $chart | nindent 2 }}
 {{/* What the pods of masters and agents have in common. Both take a list of the chart and the role's values. */}}
 {{- define "yr.pod" -}}
 {{- $chart := first . }}{{ $role := last . -}}
-serviceAccountName: {{ $role.poolAccount | default (include "yr.serviceAccount" $chart) | quote }}
-automountServiceAccountToken: {{ or (hasKey $role "poolAccount") $chart.Values.serviceAccount.automountToken }}
+serviceAccountName: {{ $role.apiAccount | default (include "yr.serviceAccount" $chart) | quote }}
+automountServiceAccountToken: {{ or (hasKey $role "apiAccount") $chart.Values.serviceAccount.automountToken }}
 enableServiceLinks: false
 imagePullSecrets: {{ toJson $chart.Values.imagePullSecrets }}
 priorityClassName: {{ quote $chart.Values.priorityClassName }}

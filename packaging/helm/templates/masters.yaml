@@ -15,7 +15,7 @@
 {{- end }}
 {{- $role := deepCopy .Values.masters }}
 {{- if .Values.pools }}
-{{- $_ := set $role "poolAccount" (printf "%s-master" .Release.Name) }}
+{{- $_ := set $role "apiAccount" (printf "%s-master" .Release.Name) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet

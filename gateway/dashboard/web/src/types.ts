@@ -221,7 +221,17 @@ export type Release = {
 };
 
 export type Deployment = { number: number; created: string; by: string; output?: string; refusal?: string };
-export type Application = { packages?: string[]; name: string; tenant: string; state: string; release: Release; problems?: string[] };
+export type Trigger = { name: string; source: string; target: string; lag: number; messages: number; dead_letters: number };
+
+export type Application = {
+  packages?: string[];
+  name: string;
+  tenant: string;
+  state: string;
+  release: Release;
+  problems?: string[];
+  triggers?: Trigger[];
+};
 
 export type Schedule = {
   project: string;

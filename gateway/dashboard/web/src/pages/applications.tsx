@@ -138,6 +138,22 @@ function Details({ application }: { application: Application }) {
           />
         </Card>
       )}
+      {application.triggers && (
+        <Card title="Triggers">
+          <Table
+            rows={application.triggers}
+            id={(t) => t.name}
+            columns={[
+              ["Trigger", (t) => t.name],
+              ["Source", (t) => t.source, "text"],
+              ["Target", (t) => t.target, "text"],
+              ["Lag", (t) => (t.lag < 0 ? "unknown" : t.lag), "number"],
+              ["Messages", (t) => t.messages, "number"],
+              ["Dead letters", (t) => t.dead_letters, "number"],
+            ]}
+          />
+        </Card>
+      )}
       <Activity application={application} />
       {release.schedules.length > 0 && <Schedules tenant={tenant} project={name} />}
       <Releases application={application} />
