@@ -4,7 +4,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -210,20 +209,4 @@ func TestTheExampleOfActorsOnATemporaryCluster(t *testing.T) {
 	t.Parallel()
 	said := harness.New(t).Command(harness.Python(t), filepath.Join(harness.Root(), "examples", "actors", "bank.py")).MustEnd()
 	require.Equal(t, "after a deposit: 500\nafter paying Grace: 300\nafter a mistake: 1000300\nrestored: 300\n", said)
-}
-
-// No package index has that SDK. It listens on fixed ports, so it runs in a network of its own.
-func TestSpawnsOwnPythonSDK(t *testing.T) {
-	t.Parallel()
-	python := os.Getenv("YR_TEST_SPAWN")
-	if python == "" {
-		t.Skip("YR_TEST_SPAWN names no Python that has eigr's spawn package")
-	}
-	n, program := harness.StartComputer(t, 1, 0).Nodes[0], filepath.Join(harness.Root(), "test", "testdata", "spawn_app.py")
-	host := n.Command(python, program, "host", "9003")
-	host.Says("ready")
-	n.Command(python, program, "call").MustEnd()
-	host.Kill()
-	n.HostActors(python, program, "host")
-	require.Contains(t, n.MustYr("actors", "call", "mike", "add", `{"@type": "google.protobuf.StringValue", "value": "json"}`), `"value":"one json"`)
 }

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"yr/test/harness"
+	"yr/test/harness/spawner"
 )
 
 // onlyWithTLS are the metrics that daemon/health_test.go and several/acme_long_test.go check.
@@ -90,6 +91,14 @@ with yr.trace.SpanContext("unseen"):
 	list := listTraces(t, f, "")
 	require.False(t, list.Enabled)
 	require.Empty(t, list.Items)
+
+	c.HostActors(spawner.Counter(t))
+	sink := harness.JSON{"system": spawner.System, "actor": "counter", "name": "x", "method": "add"}
+	f.Ask("PUT /yr/v1/triggers/in", harness.JSON{"stream": "events", "sinks": []any{sink}}, f.Token()).OK()
+	harness.Eventually(t, "the trigger reads", func() (bool, string) {
+		shown := f.Ask("GET /yr/v1/triggers/in", nil, f.Token())
+		return shown.Field("lag") == "0", shown.OK()
+	})
 
 	page := "\n" + f.Ask("GET /metrics", nil, f.Token()).OK()
 	labels := regexp.MustCompile(`\{[^}]*\}|(by|ignoring) \([^)]*\)`)

@@ -77,12 +77,13 @@ func (d described) Ask(request string, body any, headers ...string) harness.Answ
 // What roles may do is written here a second time, so that a mistake in the table of routes shows.
 var (
 	openRoutes  = regexp.MustCompile(`^GET /health$|/pools/join|^GET .*(healthy|componentshealth|/health/(live|read)|/yr/v1/endpoint|/openapi.json|/masterinfo|/capabilities)`)
-	adminRoutes = regexp.MustCompile(`/yr/v1/(applications/\{name\}/restore|changed|credentials|tokens|tenants/|nodes/|masters|backup|leave|remainders|memory|storage|pools|edition$|images|values|instances/move|health|counters|load|config|debug|written|degraded|whose|overview|owners|logfiles|actors/(port|schema)|tasks/(news|pulse|releases))|` +
+	adminRoutes = regexp.MustCompile(`/yr/v1/(applications/\{name\}/restore|changed|credentials|tokens|tenants/|nodes/|masters|backup|leave|remainders|memory|storage|pools|edition$|images|values|instances/move|health|counters|load|config|debug|written|degraded|whose|overview|owners|logfiles|actors/(import|port|schema)|tasks/(batches|news|pulse|releases))|` +
+		`^(PUT|DELETE) /yr/v1/triggers/\{name\}$|` +
 		`/token/require|/metrics|scheduling_queue|localschedulingstatus|evictagent|queryinstances|named-ins|debug-instances|rgroup|/api/(v1/(instances|prometheus)|cluster_status|logs|serve)`)
 	userRoutes = regexp.MustCompile(`/invocations|async-results|/sessions/|/subscribe|/whoami|/dashboard|/token/(auth|abandon)|^POST /actors|` +
 		`^POST /yr/v1/tasks($|/wait|/send-or-start|/\{id\}/(cancel|events))|^GET /yr/v1/tasks/(\{id\}(/items|/stream|/reply)?|functions)$`)
 	viewerRoutes = regexp.MustCompile(`^GET |/dashboard|/token/(auth|abandon)|/global-scheduler/resources`)
-	notViewers   = regexp.MustCompile(`/yr/v1/(audit|session|tasks/(values|\{id\}/(items|stream|reply)))|/api/packages/|async-results|/subscribe|/direct/|/terminal/|/commands/watch`)
+	notViewers   = regexp.MustCompile(`/yr/v1/(audit|session|triggers/.*/dead-letters|tasks/(values|\{id\}/(items|stream|reply)))|/api/packages/|async-results|/subscribe|/direct/|/terminal/|/commands/watch`)
 )
 
 func mayUse(role tokens.Role, route string) bool {

@@ -9,7 +9,7 @@ from node import ROOT, YR, run, until
 
 # A package belongs here only if it builds without Linux and brings no server or storage engine with it.
 CLIENT_PACKAGES = """
-    cmd cli cli/attach cli/envfile cli/pyproject cli/yrcli
+    cmd cli cli/attach cli/envfile cli/pyproject cli/spawndb cli/yrcli
     gateway/client gateway/client/apps gateway/httpapi gateway/nodeclient
     workloads/appspec workloads/tasks workloads/tasks/taskspb scheduler/fair
     pkg/audit pkg/certs pkg/config pkg/discovery pkg/disk pkg/durable pkg/functions pkg/httpclient pkg/packages

@@ -28,6 +28,10 @@ public = true
 task = "digest"
 cron = "0 4 29 2 *"
 args = ["subscribers"]
+
+[tool.yr.triggers.mail]
+stream = "addresses"
+task = "digest"
 """
 CODE = """
 import dataclasses, os, time, yr
@@ -84,7 +88,7 @@ def test_an_application_shows_its_parts_and_is_rolled_back(tab: Page, news: Clus
     screenshot(tab, "applications")
     tab.get_by_role("link", name="news", exact=True).click()
     act(tab, "Roll back")
-    shows(tab, "rollback to release 1", "MAIL_KEY", "0 4 29 2 *", "subscribers")
+    shows(tab, "rollback to release 1", "MAIL_KEY", "0 4 29 2 *", "subscribers", "stream addresses", "Dead letters")
     assert SECRET not in tab.content()
     screenshot(tab, "application")
     with tab.context.expect_page() as opened:

@@ -17,6 +17,9 @@ import yaml
 ROOT = Path(__file__).resolve().parents[2]
 LOGS = Path("/var/log")
 PUBLIC_PORT = 8080
+NODE = "10.244.0.1"  # where pods reach what the tests start
+# There is no kube-proxy, so the API server's Service has no address that works.
+API_SERVER = [{"name": "KUBERNETES_SERVICE_HOST", "value": NODE}, {"name": "KUBERNETES_SERVICE_PORT", "value": "6443"}]
 
 # Small enough for a machine with two cores.
 VALUES = {

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from kube import Release, add_volumes, apply, run, until
+from kube import API_SERVER, Release, add_volumes, apply, run, until
 from load import Load
 
 pytestmark = pytest.mark.skipif("YR_KUBERNETES_LOGS" not in os.environ, reason="type `make test-kubernetes`")
@@ -182,10 +182,8 @@ print(json.dumps(yr.get([call.invoke(number) for number in range(90)], 400)))
 def test_a_pool_scales_from_zero_and_back(cluster):
     release, master = Release("lean"), "lean-master-0"
     resources = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"cpu": "1000m", "memory": "3Gi"}}
-    # There is no kube-proxy, so the API server's Service has no address that works.
-    api = [{"name": f"KUBERNETES_SERVICE_{k}", "value": v} for k, v in (("HOST", "10.244.0.1"), ("PORT", "6443"))]
     values = {
-        "env": CODE["env"] + api,
+        "env": CODE["env"] + API_SERVER,
         "shutdownDelaySeconds": 0,
         "masters": {"replicas": 1},
         "agents": {"replicas": 0},

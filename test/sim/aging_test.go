@@ -50,6 +50,7 @@ func compareAges(t *testing.T, youngDays, oldDays int, slotMapShare float64) (yo
 // wildcards fills in the paths of lists.
 var wildcards = strings.NewReplacer(
 	"applications/{name}", "applications/"+application,
+	"triggers/{name}/dead-letters?", "triggers/in/dead-letters?application="+application+"&",
 	"{system}/{name}", application+".Cart/regular",
 	"{system}", application+".Cart",
 	"functions/{name}", "functions/0@"+application+"@web",
@@ -63,6 +64,7 @@ func (c *agingCluster) censusOn(date int) census {
 		c.live()
 	}
 	extraVirtualSeconds.Add(maxVirtualSeconds)
+	time.Sleep(renewalTime + time.Second) // the day's idle workers end, which would otherwise be in some of the lists
 	counts := census{}
 	for _, route := range c.listRoutes() {
 		path := wildcards.Replace(route)

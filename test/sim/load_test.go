@@ -62,6 +62,7 @@ func startLoad(s *simulation, interval time.Duration) *load {
 			{name: "tasks", workload: newTaskLoad(s)},
 			{name: "actors", workload: newActorLoad(s)},
 			{name: "services", workload: newServiceLoad(s)},
+			{name: "triggers", workload: newTriggerLoad(s)},
 		}
 	}
 	l.running.Go(func() {

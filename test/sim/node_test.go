@@ -150,6 +150,8 @@ func (n *node) newDaemon(p *parent, restarts int) *daemonRun {
 	n.log.access = func(op, path string) error { return n.disk.access(run.process, op, path) }
 	run.Daemon = daemon.New(daemon.Options{Plan: plan, Host: daemon.Host{
 		Parent: c, Dial: run.dial, LogFiles: n.log, DiskFault: n.log.access, DiskSpace: n.disk.space,
+		// A killed daemon frees the objects of its programs, and could overwrite them through its mappings.
+		ReserveFault: run.ctx.Err,
 		Registry: registry{
 			KV: n.cluster.registry, requests: &n.cluster.requests,
 			daemon: run.process, hasMajority: func() bool { return n.cluster.hasMajority(n) },

@@ -3,6 +3,8 @@ package sim
 // The code of the simulated application, and the driver of a job.
 
 import (
+	"archive/zip"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/packages"
 	"yr/workloads/actors/workers"
 	"yr/workloads/appspec"
 	"yr/workloads/parts"
@@ -17,18 +20,35 @@ import (
 	"yr/workloads/tasks/controller"
 )
 
+// zipped returns a package that differs for each name.
+func zipped(name string) (uri string, content []byte) {
+	var packed bytes.Buffer
+	archive := zip.NewWriter(&packed)
+	file, err := archive.Create("app.py")
+	check(err)
+	fmt.Fprintln(file, "#", name)
+	check(archive.Close())
+	return packages.URIOf(packed.Bytes()), packed.Bytes()
+}
+
+func packagePath(uri string) string { return "/api/packages/" + strings.Replace(uri, "://", "/", 1) }
+
 // releaseLoader stands for sdk/python/yr/_workloads/releases/loader.py.
 type releaseLoader struct{}
 
-func (releaseLoader) call(string, arguments) any {
+func (releaseLoader) call(_ string, args arguments) any {
 	policy := tasks.Policy{Concurrency: 1, Crashes: 100, Backoff: 0.1, MaxBackoff: 1, Grace: 1}
-	text, err := json.Marshal(parts.Description{
+	found := parts.Description{
 		Tasks:     []parts.Task{{Name: "work", Entry: "app:work", Policy: policy}},
 		Schedules: []appspec.Schedule{{Name: "nightly", Task: "work", Cron: "0 12 * * *", Input: []byte("nightly")}},
 		Actors: []parts.Actor{{
 			Entry: "app:Cart", Class: workers.Class{Name: "Cart", Actions: []string{"set"}, Idle: 2, Attempts: 3},
 		}},
-	})
+	}
+	if isLedger(argument[string](args, 0)) {
+		found = ledgerParts
+	}
+	text, err := json.Marshal(found)
 	check(err)
 	return string(text)
 }

@@ -212,7 +212,10 @@ func (w *worker) invoke(d *delivery, target object, args arguments) (result, err
 		if err != nil {
 			return result{}, err
 		}
-		content, _ := portable.Bytes(serialized) // the caller notices damage by the result
+		content, err := portable.Bytes(serialized)
+		if err != nil { // the caller notices the damage by the result
+			w.node.cluster.tracef("an argument at %+v on %s begins with %.32x", d.values[i].Place, w.node.name, serialized)
+		}
 		args = append(args, content)
 	}
 	if d.Flags&wire.Items != 0 {
@@ -231,7 +234,7 @@ func (w *worker) invoke(d *delivery, target object, args arguments) (result, err
 func (w *worker) construct(module string, args arguments) object {
 	switch module {
 	case "yr._tasks.host":
-		if f := argument[tasks.Function](args, 0); f.Environment.Entry != "" {
+		if f := argument[tasks.Function](args, 0); f.Environment.Entry != "" && !isLedger(f.Environment.Entry) {
 			return &releasedTaskHost{w, w.newClient(), f.Queue}
 		}
 		return newTaskHost(w, args)

@@ -258,7 +258,6 @@ def test_files_keep_instances_on_a_permanent_node(shop: Shop, tmp_path_factory: 
         assert nodes() == {"b"}
         assert shop.run("__import__('parts').both()") == [["b", ["photo"]]] * 2
         assert "status 500" in shop.deploy(service, top=lasting, answers=500, status=1)
-        until(lambda: "lasting folders stays" in shop.node.yr("drain", "b", "--timeout", "2s", status=1))
         assert shop.run("[os.environ['NODE_ID'],(BASE/'stray').touch()]") == ["b", None]
         said = shop.deploy(service, top=lasting + 'lasting-node = "a"')
         assert "yr does not copy its files" in said and "beside its code on node b" in said

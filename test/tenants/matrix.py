@@ -32,7 +32,10 @@ LISTS = (
 
 # The first row that matches applies.
 ROUTES = [
-    Row(f"GET (/yr/v1/({LISTS}|streams|services/traffic)|/actors|{FUNCTIONS}|{JOBS}/?|/app/v1/list)", statuses=EMPTY),
+    Row(
+        f"GET (/yr/v1/({LISTS}|streams|services/traffic|triggers)|/actors|{FUNCTIONS}|{JOBS}/?|/app/v1/list)",
+        statuses=EMPTY,
+    ),
     Row(f"GET ({TASKS}(/projects|/schedules)?|{SANDBOXES}/(sandboxes|snapshots))", statuses=EMPTY),
     Row("/api/instances|/instance-manager/query-tenant-instances", statuses=EMPTY),
     Row("/yr/v1/services/logs(/history)?", query="name=0@app-shop@web", statuses=(200, 404)),
@@ -59,6 +62,7 @@ ROUTES = [
     Row("POST /yr/v1/applications/*/releases|/yr/v1/applications/*/(secrets|attempts)", "app-shop", "tenant=shop"),
     Row("/yr/v1/applications/*/commands(/*/input)?", "app-shop $instance", body='{"argv": ["true"]}'),
     Row("/yr/v1/applications/*(/releases|/rollback|/relocate)?", "app-shop", "delete_data"),
+    Row("/yr/v1/triggers/*(/dead-letters)?", "orders", "application=app-shop&through=1"),
     Row("/yr/v1/(logs|why|worker)/*", "$instance"),
     Row("/yr/v1/output/*", "$job"),
     Row("/yr/v1/streams(/subscriptions)?", query="name=durable-shop&subscription=reader"),

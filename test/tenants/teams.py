@@ -31,6 +31,10 @@ memory = 128
 [tool.yr.schedules.nightly]
 task = "site_code:report"
 cron = "0 3 1 1 *"
+
+[tool.yr.triggers.orders]
+stream = "orders-TENANT"
+task = "site_code:report"
 """
 SITE = """
 import os, pathlib, yr
