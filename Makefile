@@ -123,6 +123,8 @@ test-packages: build sdks ## as root: the deb, the rpm, the image and the Helm c
 .PHONY: test-kubernetes
 test-kubernetes: build ## as root, with cgroup v1: the Helm chart on a real Kubernetes
 	@scripts/setup.sh kubernetes
+	@scripts/setup.sh rabbitmq
+	@scripts/setup.sh broker-clients
 	CGO_ENABLED=0 go build -trimpath -o build/spawn-counter ./test/harness/spawner/counter
 	test/kubernetes/run.sh $(PYTHON) -m pytest -v -x --timeout 900 test/kubernetes
 
@@ -130,6 +132,13 @@ test-kubernetes: build ## as root, with cgroup v1: the Helm chart on a real Kube
 test-slurm: build ## as root: a node pool on Debian's Slurm, in namespaces of its own
 	@scripts/setup.sh slurm
 	test/slurm/run.sh $(PYTHON) -m pytest -v -x test/slurm
+
+.PHONY: test-brokers
+test-brokers: build ## triggers with Kafka and RabbitMQ, which it installs, under faults (ARGS="-k rabbitmq")
+	@scripts/setup.sh kafka
+	@scripts/setup.sh rabbitmq
+	@scripts/setup.sh broker-clients
+	test/brokers/run.sh $(PYTHON) -m pytest -v test/brokers $(ARGS)
 
 .PHONY: test-containers
 test-containers: build ## as root: limits, images, isolation and sandboxes, under runc and gVisor
@@ -162,6 +171,11 @@ test-s3: build ## code of functions from SeaweedFS, which it installs
 	go test -c -o build/test-s3 ./test
 	cd test && YR_TEST_WEED=$(CURDIR)/build/tools/seaweedfs/bin/weed YR_BIN=$(CURDIR)/build/yr ../bench/offline.sh ../build/test-s3 -test.run TestCodeFromS3 -test.v
 
+.PHONY: test-spawn
+test-spawn: build ## Spawn's SDKs for Python, Node and Spring Boot, and imports from MariaDB and PostgreSQL (ARGS="-k node")
+	@scripts/setup.sh spawn
+	bench/offline.sh $(PYTHON) -m pytest -v test/spawn $(ARGS)
+
 .PHONY: test-ml
 test-ml: build ## torch, polars, scikit-learn and Dask, which it installs
 	@scripts/setup.sh ml
@@ -180,6 +194,10 @@ test-devices: build cpp ## device objects over sockets and NIXL; DEVICE=cuda or 
 .PHONY: test-downstream
 test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-ascend and vllm-omni
 	test/downstream/run.sh
+
+.PHONY: test-counts
+test-counts: build $(RELEASED) ## as root: no operation needs a tenth more system calls or allocations than in the last release
+	$(PYTHON) bench/peers/rises.py $(CURDIR) $(CURDIR)/build/releases/$(LAST_RELEASE)
 
 .PHONY: lint
 lint: setup ## the linters, format checks and type checks of all languages

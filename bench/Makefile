@@ -109,16 +109,26 @@ bench-streams: build ## streams beside NATS
 	bench/streams.sh $(ARGS)
 
 .PHONY: bench-replicated-streams
-bench-replicated-streams: build ## replicated streams beside NATS JetStream with three replicas
-	YR_BENCH_REPLICATED=1 bench/streams.sh $(or $(ARGS),3 200000)
+bench-replicated-streams: build ## replicated streams beside Kafka, and beside NATS JetStream (ARGS="5 1000000" rounds and elements: only Kafka)
+	YR_BENCH_REPLICATED=1 bench/streams.sh $(ARGS)
+	$(if $(ARGS),,YR_BENCH_REPLICATED=1 YR_BENCH_PEERS=jetstream bench/streams.sh 3 200000)
 
 .PHONY: bench-devices
 bench-devices: build cpp ## device objects in the host's memory, beside memcpy, TCP, Mooncake and NIXL (ARGS="--rounds 3")
 	bench/devices.sh $(ARGS)
 
 .PHONY: bench-tasks
-bench-tasks: build ## durable tasks beside Celery, Temporal and DBOS (ARGS="yr backlog" for some parts)
+bench-tasks: build ## durable tasks beside Restate, Celery, Temporal and DBOS (ARGS="yr backlog" for some parts)
 	bench/tasks.sh $(ARGS)
+	$(if $(ARGS),,bench/restate.sh tasks)
+
+.PHONY: bench-restate
+bench-restate: build ## tasks of three steps and saved calls of actors beside Restate (ARGS="tasks --quick --only yr")
+	bench/restate.sh $(ARGS)
+
+.PHONY: bench-triggers
+bench-triggers: build ## from Kafka to a finished task, beside DBOS and Restate (ARGS="--rounds 5 --only yr")
+	bench/triggers.sh $(ARGS)
 
 .PHONY: bench-traces
 bench-traces: build ## the rate of calls with tracing off, at 1 % and at 100 % (YR_ROUNDS=5)
@@ -144,9 +154,9 @@ bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with
 	bench/http.sh
 
 .PHONY: bench-serving
-bench-serving: build ## FastAPI on yr beside uvicorn with and without nginx, and the delay of yr deploy --watch (YR_ROUNDS=5)
+bench-serving: build ## FastAPI on yr beside uvicorn and Granian, with and without nginx, and the delay of yr deploy --watch (YR_ROUNDS=5)
 	@scripts/setup.sh uvicorn
-	bench/http.sh 'FastAPI|Watch'
+	bench/http.sh 'FastAPI|Granian|Watch'
 
 .PHONY: bench-uploads
 bench-uploads: build ## a WSGI site during 500 slow uploads, beside gunicorn behind nginx (YR_ROUNDS=5)
@@ -169,9 +179,10 @@ bench-batching: build ## MiniLM behind a URL with and without yr.batch, beside R
 	YR_TEST_PYTHON=$(CURDIR)/build/tools/apps/bin/python YR_BENCH_MODEL=$(CURDIR)/build/tools/apps/model bench/http.sh Batching
 
 .PHONY: bench-actors
-bench-actors: build ## virtual actors beside their hosts alone, and Proto.Actor (YR_ROUNDS=5; YR_TEST_SPAWN=a Python with Spawn's SDK adds that)
+bench-actors: build ## virtual actors beside their hosts alone, Proto.Actor and Restate (YR_ROUNDS=5; also Spawn's Python SDK, if test/spawn has it)
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/actors
 	bench/protoactor.sh
+	bench/restate.sh actors
 
 .PHONY: bench-nodes
 bench-nodes: build ## calls, bytes and failover between nodes in network namespaces, beside the bare network (YR_ROUNDS=5)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Durable counters and locks from Python, beside etcd, in a network that has only loopback.
 #
-#   bench/counters.sh [WORKLOAD...] [--only yr] [--clients 1 32] [--seconds N]
+#   bench/counters.sh [WORKLOAD...] [--only yr] [--clients 1 32] [--seconds N] [--rounds N]
 #
 # ETCD names another etcd than the one on PATH. TMPDIR chooses the disk.
 set -euo pipefail

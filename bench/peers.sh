@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares yr with Ray: the same workloads, in turns, on this machine.
 #
-#   bench/peers.sh [--quick] [--rounds N] [--json FILE] [--only yr|ray] [WORKLOAD ...]
+#   bench/peers.sh [--quick] [--rounds N] [--starts N] [--json FILE] [--only yr|ray] [WORKLOAD ...]
 #
 # Ray lives in a virtual environment of its own, build/venv-ray, made on the first run for the interpreter $PYTHON
 # (python3). Nothing is installed anywhere else; delete the folder to be rid of it.

@@ -33,7 +33,7 @@ from test import prepare_process, report, run_in_phases, run_together
 # These variables choose other tests or other programs. make passes ONLY on to the targets in MAKEFLAGS too.
 NARROWING = ("YR_", "PYTEST_", "GTEST_", "RAPID_", "TEST_POISON_", "MAKEFLAGS", "MFLAGS", "MAKELEVEL", "MAKEOVERRIDES")
 MAKE_VARIABLES = ("ONLY", "ARGS", "SEED", "SEEDS", "FAULTS", "DEVICE", "PEER", "FUZZTIME", "PROGRAM")
-WIDENING = ("YR_TEST_SPAWN", "YR_TEST_JAVA")  # these name programs that a test otherwise skips
+WIDENING = ("YR_TEST_JAVA",)  # these name programs that a test otherwise skips
 
 
 def clear_environment() -> None:

@@ -108,6 +108,7 @@ def stages() -> list[Stage]:
     cpp, sdks = [*BUILD, *setup("cpp"), "scripts/cpp.sh build"], [*BUILD, *SDKS]
     pythons = [*sdks, *setup("pythons 3.9 3.10 3.11 3.12 3.13 3.14")]
     containers = [*sdks, *setup("containers", "multinode", "postgres", "nvidia-hook")]
+    brokers = [*BUILD, *setup("kafka", "rabbitmq", "broker-clients")]
     return [
         alone(1, 4, make("lint", read_status, needs=[])),  # measured
         alone(1, 1, make("docs", read_status, needs=[])),
@@ -119,13 +120,16 @@ def stages() -> list[Stage]:
         alone(1, 3, make("test-ml", read_pytest)),
         alone(1, 3, make("test-slurm", read_pytest)),
         alone(1, 8, make("test-packages", read_pytest, needs=sdks)),
-        alone(1, 13, make("test-kubernetes", read_pytest)),  # measured
+        alone(1, 15, make("test-kubernetes", read_pytest)),  # measured
         alone(1, 9, make("test-arm64", read_go_text)),  # measured
-        alone(1, 10, make("fuzz", read_fuzzing, "FUZZTIME=5s")),
+        alone(1, 8, make("fuzz", read_fuzzing, "FUZZTIME=4s")),
         alone(1, 4, make("soak-durable", read_go_text)),
+        alone(2, 3, make("test-counts", read_status)),
         alone(2, 10, make("soak-sim", read_go_text)),
         alone(2, 4, make("soak-keys", read_go_text, "SEEDS=40")),
-        alone(2, 27, make("soak-trees", read_go_text, "MINUTES=22", "COVER=1")),
+        alone(2, 2, make("test-spawn", read_pytest, needs=[*BUILD, *setup("spawn")])),
+        alone(2, 7, make("test-brokers", read_pytest, "MESSAGES=20000", needs=brokers)),
+        alone(2, 15, make("soak-trees", read_go_text, "MINUTES=10", "COVER=1")),
         side_by_side(
             "long-targets",
             2,

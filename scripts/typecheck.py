@@ -26,7 +26,7 @@ NODE_ONLY = tuple(
         *("sandbox/_guard.py", "sandbox/_kernel.py"),
         # A remote driver maps no shared memory.
         *("_base/pickling/copying.py", "_core/shared_memory/memfd.py", "_core/shared_memory/shm.py"),
-        "_workloads/services/watchdog.py",
+        *("_workloads/services/threads.py", "_workloads/services/watchdog.py"),
     )
 )
 

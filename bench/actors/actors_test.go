@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -156,11 +157,12 @@ func failure(s *pb.Status) error {
 }
 
 func BenchmarkSpawnsPythonSDK(b *testing.B) {
-	python := os.Getenv("YR_TEST_SPAWN")
-	if python == "" {
-		b.Skip("YR_TEST_SPAWN names no Python that has eigr's spawn package")
+	sdks := cmp.Or(os.Getenv("SPAWN_SDKS"), filepath.Join(harness.Root(), "build", "tools", "spawn-sdks"))
+	python := filepath.Join(sdks, "python", "bin", "python")
+	if _, err := os.Stat(python); err != nil {
+		b.Skip("Spawn's Python SDK is not installed; see test/spawn/README.md")
 	}
-	program := filepath.Join(harness.Root(), "test", "testdata", "spawn_app.py")
+	program := filepath.Join(harness.Root(), "test", "spawn", "testdata", "spawn_app.py")
 	h, table := harness.Start(b).HostActors("sh", "-c", `exec "$0" "$1" host 2>/dev/null`, python, program), figures.NewTable(os.Stdout)
 	word := &pb.Packed{Type: "type.googleapis.com/google.protobuf.StringValue", Data: []byte("\n\x01a")}
 	id := func(n int) *pb.Id { return &pb.Id{System: "spawn-system", Name: strconv.Itoa(n), Parent: "person"} }

@@ -26,12 +26,17 @@ func serveUvicorn(b *testing.B, c *harness.Cluster) {
 // serveFastAPI runs the same application in two processes of uvicorn and in two instances, and returns their URLs.
 func serveFastAPI(b *testing.B, c *harness.Cluster, f *harness.Frontend) (onUvicorn, onYr string) {
 	serveUvicorn(b, c)
-	app := f.Describe("app", harness.JSON{"handler": "peers.app", "minInstance": 2})
-	port := f.Ask("POST "+harness.FunctionsPath+"?check=1", app).Field("function", "port")
-	return answers(b, "http://127.0.0.1:"+uvicornPort+"/"), answers(b, "http://127.0.0.1:"+port+"/")
+	return answers(b, "http://127.0.0.1:"+uvicornPort+"/"), deployFastAPI(b, f)
 }
 
-// serveNginx puts nginx in front of uvicorn, and returns its URL.
+// deployFastAPI runs the application in two instances, and returns its URL.
+func deployFastAPI(b *testing.B, f *harness.Frontend) string {
+	app := f.Describe("app", harness.JSON{"handler": "peers.app", "minInstance": 2})
+	port := f.Ask("POST "+harness.FunctionsPath+"?check=1", app).Field("function", "port")
+	return answers(b, "http://127.0.0.1:"+port+"/")
+}
+
+// serveNginx puts nginx in front of the server at uvicornPort, and returns its URL.
 func serveNginx(b *testing.B, c *harness.Cluster) string {
 	nginx := c.Command("nginx", "-p", b.TempDir(), "-e", "stderr", "-c", filepath.Join(here, "nginx.conf"))
 	b.Cleanup(func() {
@@ -73,6 +78,41 @@ func BenchmarkFastAPI(b *testing.B) {
 		r.ratio("same rate", behindNginx+" p50"), "")
 	table.Row("p50 of one client on yr, to that behind nginx", "us", r[onYr+" alone"],
 		r.ratio(onYr+" alone", behindNginx+" alone"), "")
+	table.Print()
+}
+
+// BenchmarkGranian follows Granian's manual: one worker for each of two cores, uvloop, and the default threads.
+func BenchmarkGranian(b *testing.B) {
+	c, f, _ := deploy(b)
+	granian := c.Command(harness.Python(b), "-m", "granian", "--interface=asgi", "--workers=2", "--loop=uvloop",
+		"--port", uvicornPort, "--log-level=error", "--working-dir", here, "peers:app")
+	b.Cleanup(func() {
+		granian.Signal(syscall.SIGTERM)
+		granian.Wait()
+	})
+	alone := answers(b, "http://127.0.0.1:"+uvicornPort+"/")
+	behindNginx, onYr := serveNginx(b, c), deployFastAPI(b, f)
+	rates, medians := rounds{}, rounds{}
+	for round := range 1 + figures.Rounds() {
+		for _, url := range []string{alone, behindNginx, onYr} {
+			if rate, _ := wrk(b, url, clients, 0); round > 0 { // the first round warms up
+				rates.add(url, rate)
+				_, p50 := wrk(b, url, 1, 0)
+				medians.add(url, p50)
+			}
+		}
+	}
+	table := figures.NewTable(os.Stdout)
+	for _, row := range []struct {
+		what, unit, bar string
+		of              rounds
+	}{{"64 clients", "/s", ">= 1", rates}, {"p50 of one client", "us", "<= 1", medians}} {
+		r := row.of
+		table.Row(row.what+": Granian", row.unit, r[alone], nil, "")
+		table.Row(row.what+": Granian behind nginx", row.unit, r[behindNginx], nil, "")
+		table.Row(row.what+": yr to Granian", row.unit, r[onYr], r.ratio(onYr, alone), "")
+		table.Row(row.what+": yr to Granian behind nginx", row.unit, r[onYr], r.ratio(onYr, behindNginx), row.bar)
+	}
 	table.Print()
 }
 

@@ -90,5 +90,6 @@ func BenchmarkSlowUploads(b *testing.B) {
 		table.Row(side.name+", p50", "us", r[side.name], nil, "")
 		table.Row(side.name+", with 500 slow uploads", "us", r[busy], r.ratio(busy, side.name), side.target)
 	}
+	table.Row("yr to gunicorn behind nginx, p50", "us", r["yr"], r.ratio("yr", sides[1].name), "<= 1")
 	table.Print()
 }

@@ -1,13 +1,13 @@
 //go:build ignore
 
-// Command nats sends 128-byte elements through a stream of yr and through NATS, in
+// Command nats sends 128-byte elements through a stream of yr, NATS and Kafka, in
 // turns, and prints how many arrive a second and how long one takes.
 //
-//	nats SOCKET URL [ROUNDS [ELEMENTS]]
+//	nats SOCKET PEERS [ROUNDS [ELEMENTS]]
 //
-// bench/streams.sh starts both servers and runs it. A stream of yr keeps elements
+// bench/streams.sh starts the servers and runs it. A stream of yr keeps elements
 // until its consumer has acknowledged them; so does NATS JetStream, here in memory,
-// and core NATS keeps nothing. With YR_BENCH_REPLICATED=1, yr and JetStream keep them on three disks.
+// and core NATS keeps nothing. With YR_BENCH_REPLICATED=1, each system keeps them on three disks.
 package main
 
 import (
@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -28,8 +29,11 @@ const (
 	elementSize = 128
 	window      = 1000 // elements that are on their way to JetStream at a time
 	fetch       = 1000 // elements that a consumer takes and acknowledges at a time
-	singles     = 2000 // elements that are sent one by one, for their latency
+	singles     = 500  // elements that are sent one by one, for their latency
+	warmUps     = 3    // rounds that do not count; Kafka's JVMs need them to compile their code
 	subject     = "bench"
+	natsURL     = "nats://127.0.0.1:4222"
+	kafkaBroker = "127.0.0.1:9092"
 )
 
 var replicated = os.Getenv("YR_BENCH_REPLICATED") != ""
@@ -43,7 +47,7 @@ type side struct {
 
 func main() {
 	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: nats SOCKET URL [ROUNDS [ELEMENTS]]")
+		fmt.Fprintln(os.Stderr, "usage: nats SOCKET PEERS [ROUNDS [ELEMENTS]]")
 		os.Exit(2)
 	}
 	rounds, elements := 5, 1_000_000
@@ -58,31 +62,32 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, socket, url string, rounds, elements int) error {
-	ours, err := streams(ctx, socket)
-	if err != nil {
-		return err
+func run(ctx context.Context, socket, peers string, rounds, elements int) error {
+	connect := map[string]func() (side, error){
+		"yr":        func() (side, error) { return streams(ctx, socket) },
+		"jetstream": func() (side, error) { return jetStream(ctx, natsURL) },
+		"nats":      func() (side, error) { return coreNATS(natsURL) },
+		"kafka":     func() (side, error) { return kafka(ctx, kafkaBroker) },
 	}
-	jet, err := jetStream(ctx, url)
-	if err != nil {
-		return err
+	var sides []side
+	for _, name := range strings.Fields("yr " + peers) {
+		if connect[name] == nil {
+			return fmt.Errorf("there is no peer %s; choose from jetstream, nats and kafka", name)
+		}
+		s, err := connect[name]()
+		if err != nil {
+			return err
+		}
+		sides = append(sides, s)
 	}
-	core, err := coreNATS(url)
-	if err != nil {
-		return err
-	}
-	sides := []side{ours, jet, core}
-	if replicated {
-		sides = sides[:2]
-	}
-	rates, p50s, p99s := make([][]float64, 3), make([][]float64, 3), make([][]float64, 3)
-	for round := range rounds + 1 { // the first warms up
+	rates, p50s, p99s := make([][]float64, len(sides)), make([][]float64, len(sides)), make([][]float64, len(sides))
+	for round := 1 - warmUps; round <= rounds; round++ {
 		for i, s := range sides {
-			fmt.Fprintf(os.Stderr, "%s ...\n", s.name)
 			rate, p50, p99, err := measure(ctx, s, elements)
 			if err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
+			fmt.Fprintf(os.Stderr, "round %d: %s carries %.0f a second\n", round, s.name, rate)
 			if round > 0 {
 				rates[i], p50s[i], p99s[i] = append(rates[i], rate), append(p50s[i], p50), append(p99s[i], p99)
 			}

@@ -2,6 +2,7 @@
 
 Both run in one minute on one machine: a round here, a round there, so that what else the machine does falls on both.
 Each side keeps its own cluster up while the other measures; an idle cluster is part of what a system costs.
+Rounds of one start share their placement on the cores, so only several starts show the range that a reader will get.
 """
 
 from __future__ import annotations
@@ -9,12 +10,16 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import statistics
 import subprocess
 import sys
 from typing import Any
 
 from yr._bench import report
 from yr._bench.workloads import WORKLOADS
+
+# The values of a record whose range is shown, and their headings.
+_RANGED = {"median": "yr", "peer": "ray", "times_better": "times better", "floor": "floor"}
 
 
 class Side:
@@ -61,6 +66,20 @@ def main() -> int:
     """Compares; the exit code is 1 only when our side could not run a workload."""
     arguments = _parse()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or a side without bytecode compiles its SDK at every start
+    failed: dict[str, str] = {}
+    starts = [_start(arguments, failed) for _ in range(arguments.starts)]
+    records = _over_starts(starts)
+    print(report.peer_table(records, "yr", "ray"))
+    if arguments.starts > 1:
+        print(f"\n{_range_table(records)}")
+    if arguments.json:
+        with open(arguments.json, "w", encoding="utf-8") as file:
+            json.dump({"machine": report.machine(), "figures": records, "failed": failed}, file, indent=1)
+    return 1 if any(key.startswith("yr ") for key in failed) else 0
+
+
+def _start(arguments: argparse.Namespace, failed: dict[str, str]) -> list[dict[str, Any]]:
+    """Starts both sides anew, and returns a record for each figure of the chosen workloads."""
     quick = ["--quick"] if arguments.quick else []
     sides: dict[str, Side] = {}
     if arguments.only != "ray":
@@ -72,7 +91,6 @@ def main() -> int:
         )
     rounds = 3 if arguments.quick else arguments.rounds
     records: list[dict[str, Any]] = []
-    failed: dict[str, str] = {}
     try:
         for workload in WORKLOADS:
             if not arguments.names or workload.name in arguments.names:
@@ -80,11 +98,31 @@ def main() -> int:
     finally:
         for side in sides.values():
             side.end()
-    print(report.peer_table(records, "yr", "ray"))
-    if arguments.json:
-        with open(arguments.json, "w", encoding="utf-8") as file:
-            json.dump({"machine": report.machine(), "figures": records, "failed": failed}, file, indent=1)
-    return 1 if any(key.startswith("yr ") for key in failed) else 0
+    return records
+
+
+def _over_starts(starts: list[list[dict[str, Any]]]) -> list[dict[str, Any]]:
+    """One record for each figure, with the medians over the starts. Its ``starts`` has the values of each."""
+    by_figure: dict[tuple[str, str], list[dict[str, Any]]] = {}
+    for record in (record for start in starts for record in start):
+        by_figure.setdefault((record["workload"], record["figure"]), []).append(record)
+    merged = []
+    for records in by_figure.values():
+        values = {key: [record[key] for record in records if record[key] is not None] for key in _RANGED}
+        medians = {key: statistics.median(found) if found else None for key, found in values.items()}
+        merged.append({**records[0], **medians, "starts": values})
+    return merged
+
+
+def _range_table(records: list[dict[str, Any]]) -> str:
+    rows = [["least to most of the starts", "figure", "unit", *_RANGED.values()]]
+    for record in records:
+        ranges = (
+            f"{report.number(min(values))} to {report.number(max(values))}" if values else ""
+            for values in record["starts"].values()
+        )
+        rows.append([record["workload"], record["figure"], record["unit"], *ranges])
+    return report.align(rows)
 
 
 def _compare(sides: dict[str, Side], workload: Any, rounds: int, failed: dict[str, str]) -> list[dict[str, Any]]:
@@ -119,7 +157,8 @@ def _parse() -> argparse.Namespace:
     parser.add_argument("--peer-python", required=True, help="the interpreter of the environment that has Ray")
     parser.add_argument("--only", choices=["yr", "ray"], help="run one side alone")
     parser.add_argument("--quick", action="store_true")
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--rounds", type=int, default=5, help="of each start")
+    parser.add_argument("--starts", type=int, default=1, help="of both systems; several give the range of each ratio")
     parser.add_argument("--json", metavar="FILE")
     return parser.parse_args()
 

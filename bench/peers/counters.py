@@ -18,13 +18,14 @@ import time
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from statistics import median
+from types import SimpleNamespace
 from typing import Any
 
 import pyetcd
 from pyetcd import etcdrpc
 from yr.datasystem import KVClient, WriteMode
 
-HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
 WORKLOADS = ["own-counters", "shared-counter", "own-locks"]
 OWN_KEYS = 12  # that a client uses in turn, so that no figure depends on the node of one key
 START_SECONDS = 60
@@ -34,17 +35,19 @@ FORK = multiprocessing.get_context("fork")  # the parent never connects, because
 class Yr:
     """A client of yr."""
 
+    hosts = ("127.0.0.2", "127.0.0.3", "127.0.0.4")
+
     def __init__(self, number: int) -> None:
-        self._client = KVClient(HOSTS[number % 3], 31501, req_timeout_ms=START_SECONDS * 1000)
+        self._client = KVClient(self.hosts[number % 3], 31501, req_timeout_ms=START_SECONDS * 1000)
         self._client.init()
 
-    @staticmethod
-    def start(stack: ExitStack, work: Path) -> None:
+    @classmethod
+    def start(cls, stack: ExitStack, work: Path) -> None:
         (work / "token").touch(0o600)
         (work / "token").write_text(os.urandom(24).hex())
-        options = ["--master", "--edition=0.6", f"--masters={','.join(HOSTS)}", f"--token-file={work}/token"]
+        options = ["--master", "--edition=0.6", f"--masters={','.join(cls.hosts)}", f"--token-file={work}/token"]
         starts = []
-        for host in HOSTS:
+        for host in cls.hosts:
             yr = [os.environ["YR_BINARY"], f"--log-dir-prefix={work / host}"]
             stack.callback(subprocess.run, [*yr, "stop", "--force"], capture_output=True)
             command = [*yr, "start", *options, f"--host={host}", "--shared-memory=200M", "--port-policy=FIX"]
@@ -64,8 +67,10 @@ class Yr:
 class Etcd:
     """A client of etcd. It uses the gRPC stub directly, which is faster than the library's wrappers."""
 
+    hosts = ("127.0.0.5", "127.0.0.6", "127.0.0.7")
+
     def __init__(self, number: int) -> None:
-        members = [pyetcd.client(host, 2379, grpc_options=[("grpc.enable_http_proxy", 0)]) for host in HOSTS]
+        members = [pyetcd.client(host, 2379, grpc_options=[("grpc.enable_http_proxy", 0)]) for host in self.hosts]
         members.sort(key=self._is_follower)
         self._client = members[number % 3]
         self._transact = self._client.kvstub.Txn
@@ -78,12 +83,12 @@ class Etcd:
         status = member.maintenancestub.Status(etcdrpc.StatusRequest())
         return bool(status.leader != status.header.member_id)
 
-    @staticmethod
-    def start(stack: ExitStack, work: Path) -> None:
+    @classmethod
+    def start(cls, stack: ExitStack, work: Path) -> None:
         etcd = os.environ.get("ETCD", "etcd")
         print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0], flush=True)
-        cluster = ",".join(f"{host}=http://{host}:2380" for host in HOSTS)
-        for host in HOSTS:
+        cluster = ",".join(f"{host}=http://{host}:2380" for host in cls.hosts)
+        for host in cls.hosts:
             options = [f"--name={host}", f"--data-dir={work / host}", f"--initial-cluster={cluster}"]
             options += [f"--{name}-client-urls=http://{host}:2379" for name in ("listen", "advertise")]
             options += [f"--{name}-peer-urls=http://{host}:2380" for name in ("listen", "initial-advertise")]
@@ -118,18 +123,22 @@ class Etcd:
 
 
 SYSTEMS: dict[str, type[Yr] | type[Etcd]] = {"yr": Yr, "etcd": Etcd}
-barriers: dict[int, Any] = {}  # by the number of clients, which inherit them
+process = SimpleNamespace()  # in the process of a client: that client, and the barrier at which all begin
 
 
-def run_client(system: str, workload: str, clients: int, number: int, seconds: float) -> tuple[int, dict[str, Any]]:
-    """Return how many calls ended in time, and for each key the sums or fences of all calls."""
-    client = SYSTEMS[system](number)
-    call = client.lock_and_release if workload == "own-locks" else client.increment
-    owners = ["all"] if workload == "shared-counter" else [f"{number}:{k}" for k in range(OWN_KEYS)]
-    results: dict[str, list[int]] = {f"{workload}:{clients}:{owner}": [] for owner in owners}
+def connect(system: str, barrier: Any) -> None:
+    """Prepare the process of a client."""
+    process.barrier, process.client = barrier, SYSTEMS[system](barrier.wait(START_SECONDS))
+
+
+def run_client(workload: str, name: str, seconds: float) -> tuple[int, dict[str, list[int]]]:
+    """Return how many calls ended in time, and the sums or fences of all calls by key. Keys begin with `name`."""
+    call = process.client.lock_and_release if workload == "own-locks" else process.client.increment
+    owners = ["all"] if workload == "shared-counter" else [f"{os.getpid()}:{k}" for k in range(OWN_KEYS)]
+    results: dict[str, list[int]] = {f"{name}:{owner}": [] for owner in owners}
     for _ in range(5):
-        call(f"warm:{workload}:{clients}:{number}")
-    barriers[clients].wait(START_SECONDS)
+        call(f"warm:{name}:{os.getpid()}")
+    process.barrier.wait(START_SECONDS)
     end, keys = time.monotonic() + seconds, itertools.cycle(results)
     while time.monotonic() < end:
         key = next(keys)
@@ -137,11 +146,10 @@ def run_client(system: str, workload: str, clients: int, number: int, seconds: f
     return sum(map(len, results.values())) - 1, results
 
 
-def measure(system: str, workload: str, clients: int, seconds: float) -> float:
+def measure(pool: ProcessPoolExecutor, workload: str, clients: int, seconds: float) -> float:
     """Return the calls a second, after checking that every count is exact and that fences grow."""
-    barriers[clients] = FORK.Barrier(clients)
-    with ProcessPoolExecutor(clients, FORK) as pool:
-        runs = [pool.submit(run_client, system, workload, clients, number, seconds) for number in range(clients)]
+    name = os.urandom(4).hex()
+    runs = [pool.submit(run_client, workload, name, seconds) for _ in range(clients)]
     by_key: dict[str, list[int]] = {}
     for run in runs:
         for key, numbers in run.result()[1].items():
@@ -152,27 +160,40 @@ def measure(system: str, workload: str, clients: int, seconds: float) -> float:
     return sum(run.result()[0] for run in runs) / seconds
 
 
+def compare(systems: list[str], clients: int, options: argparse.Namespace) -> None:
+    """Measure the systems in turns, and print the medians of the rounds."""
+    with ExitStack() as stack:
+        pools = [
+            stack.enter_context(ProcessPoolExecutor(clients, FORK, connect, (system, FORK.Barrier(clients))))
+            for system in systems
+        ]
+        for workload in options.workloads:
+            rounds = [[measure(p, workload, clients, options.seconds) for p in pools] for _ in range(options.rounds)]
+            line = f"{workload:16}{clients:8}" + "".join(f" {median(rates):8.0f}" for rates in zip(*rounds))
+            if not options.only:
+                ratios = [rates[0] / rates[1] for rates in rounds]
+                line += f"{median(ratios):8.2f} times ({min(ratios):.2f} to {max(ratios):.2f})"
+            print(line, flush=True)
+
+
 def main() -> None:
-    """Measure one system after the other, and print a table."""
+    """Start the systems, and print a table."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("workloads", nargs="*", default=WORKLOADS, help=", ".join(WORKLOADS))
     parser.add_argument("--only", choices=SYSTEMS)
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 32])
-    parser.add_argument("--seconds", type=float, default=4)
+    parser.add_argument("--seconds", type=float, default=1.5, help="of one turn")
+    parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     if unknown := set(options.workloads) - set(WORKLOADS):
         parser.error(f"there is no workload {unknown.pop()}; choose from {', '.join(WORKLOADS)}")
     systems = [options.only] if options.only else list(SYSTEMS)
-    rows: dict[tuple[str, int], list[float]] = {(w, n): [] for w in options.workloads for n in options.clients}
-    for system in systems:
-        with tempfile.TemporaryDirectory(prefix="yr-bench-") as work, ExitStack() as stack:
+    with tempfile.TemporaryDirectory(prefix="yr-bench-") as work, ExitStack() as stack:
+        for system in systems:
             SYSTEMS[system].start(stack, Path(work))
-            for (workload, clients), rates in rows.items():
-                rates.append(measure(system, workload, clients, options.seconds))
-    print(f"{'calls a second':16}{'clients':>8}", *(f"{system:>8}" for system in systems))
-    for (workload, clients), rates in rows.items():
-        ratio = "" if options.only else f"{rates[0] / rates[1]:8.2f} times"
-        print(f"{workload:16}{clients:8}", *(f"{rate:8.0f}" for rate in rates), ratio)
+        print(f"{'calls a second':16}{'clients':>8}", *(f"{system:>8}" for system in systems))
+        for clients in options.clients:
+            compare(systems, clients, options)
 
 
 if __name__ == "__main__":

@@ -47,19 +47,8 @@ def seconds(run, count: int) -> float:
     return time.perf_counter() - began
 
 
-def sync_ms(folder: Path) -> float:
-    times = []
-    with open(folder / "floor", "wb", buffering=0) as file:
-        for _ in range(200):
-            began = time.perf_counter()
-            file.write(bytes(256))
-            os.fdatasync(file.fileno())
-            times.append(time.perf_counter() - began)
-    return 1000 * statistics.median(times)
-
-
 def compare(names: list[str], top: Path) -> None:
-    print(f"an append with fdatasync takes {sync_ms(top):.3f} ms here; medians of {ROUNDS} rounds (least to most)")
+    print(f"an append with fdatasync takes {ours.sync_ms(top):.3f} ms here; medians of {ROUNDS} rounds (least to most)")
     best, beside = 0.0, ""
     for name in names:
         program, system, count = SYSTEMS[name]

@@ -21,6 +21,17 @@ CORES = len(os.sched_getaffinity(0))
 CLIENT = ROOT / "build" / "tools" / "multinode" / "bin"
 
 
+def sync_ms(folder: Path) -> float:
+    times = []
+    with open(folder / "floor", "wb", buffering=0) as file:
+        for _ in range(200):
+            began = time.perf_counter()
+            file.write(bytes(256))
+            os.fdatasync(file.fileno())
+            times.append(time.perf_counter() - began)
+    return 1000 * statistics.median(times)
+
+
 @contextlib.contextmanager
 def cluster(folder: Path):
     with Node(folder, YR_PYTHON=str(CLIENT / "python")).start(cpu=1000 * CORES) as node, node.driver():

@@ -117,13 +117,19 @@ def flow(n: int, steps: int) -> int:
 
 
 @contextlib.contextmanager
-def dbos(folder: Path, steps: int = 0):
-    """Workflows run in the program that starts them, which is quicker than by a queue. PostgreSQL syncs by default."""
+def postgres(folder: Path):
+    """Yields the URL of a server with default settings, with which it syncs."""
     user = "unshare --map-user=65534 --map-group=65534" if os.geteuid() == 0 else ""  # it refuses to be root
     subprocess.run([*user.split(), "initdb", "-U", "bench", "-D", folder / "db"], check=True, capture_output=True)
     with server(folder, f"{user} postgres -D db -h 127.0.0.1 --unix_socket_directories=", "-p") as address:
         until(lambda: subprocess.run(["pg_isready", "-q", "-d", f"postgresql://{address}"]).returncode == 0)
-        url = f"postgresql://bench@{address}/bench"
+        yield f"postgresql://bench@{address}/bench"
+
+
+@contextlib.contextmanager
+def dbos(folder: Path, steps: int = 0):
+    """Workflows run in the program that starts them, which is quicker than by a queue."""
+    with postgres(folder) as url:
         DBOS(config={"name": "bench", "system_database_url": url, "log_level": "ERROR"})
         DBOS.launch()
         try:

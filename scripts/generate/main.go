@@ -1,5 +1,5 @@
 // Command generate writes the files that are derived from the .proto files, the tables of settings, editions and
-// routes, the commands, the error codes and the constants of limits.
+// routes, the commands, the error codes, the constants of limits and the list of known faults.
 // `make generate` runs it at the root of the repository, after protoc.
 package main
 
@@ -15,9 +15,10 @@ var files = map[string]func() string{
 	"sdk/cpp/core/fields.h":                  cppFields,
 	"sdk/python/yr/_core/protocol/fields.py": pythonFields,
 
-	"docs/errors.md": fromPage("errors.tmpl"),
-	"docs/http.md":   fromPage("http.tmpl"),
-	"docs/limits.md": fromPage("limits.tmpl"),
+	"docs/errors.md":       fromPage("errors.tmpl"),
+	"docs/http.md":         fromPage("http.tmpl"),
+	"docs/limits.md":       fromPage("limits.tmpl"),
+	"docs/known-faults.md": fromPage("known-faults.tmpl"),
 
 	"docs/editions.md":                                          fromEditions("manual.tmpl"),
 	"pkg/edition/table.go":                                      fromEditions("go.tmpl"),

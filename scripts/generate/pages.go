@@ -1,6 +1,6 @@
 package main
 
-// The pages of limits, errors and HTTP routes. Their text is in the folder pages, and their facts come from the code.
+// The pages of limits, errors, HTTP routes and known faults. Their text is in the folder pages, and their facts come from the code.
 
 import (
 	"embed"
@@ -28,6 +28,7 @@ var pageFunctions = template.FuncMap{
 	"seconds":   number(float64(time.Second), formatDuration),
 	"codes":     errorCodes,
 	"routes":    routeTables,
+	"faults":    knownFaults,
 }
 
 // fromPage returns the function that fills a template of the folder pages.

@@ -244,10 +244,10 @@ def test_another_commit_starts_afresh(checkout):
 
 def test_the_environment_cannot_narrow_the_steps(checkout):
     checkout.steps(("a", f"env > build/env; {PASS}"))
-    names = ["ONLY", "MAKEFLAGS", "SEED", "YR_SEED", "YR_BIN", "PYTEST_ADDOPTS", "GTEST_FILTER", "YR_TEST_SPAWN"]
+    names = ["ONLY", "MAKEFLAGS", "SEED", "YR_SEED", "YR_BIN", "PYTEST_ADDOPTS", "GTEST_FILTER", "YR_TEST_JAVA"]
     checkout.gate(status=0, **dict.fromkeys(names, "inherited"))
     lines = (checkout.root / "build/env").read_text().splitlines()
-    assert [line for line in lines if line.endswith("=inherited")] == ["YR_TEST_SPAWN=inherited"]
+    assert [line for line in lines if line.endswith("=inherited")] == ["YR_TEST_JAVA=inherited"]
 
 
 @pytest.mark.parametrize(
