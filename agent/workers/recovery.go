@@ -129,6 +129,7 @@ func (t *Table) EndRecovery() (lost map[yr.Job]yr.ID) {
 	}
 	lost = make(map[yr.Job]yr.ID)
 	for worker, job := range t.unreported {
+		t.loop.Log.Warn().Stringer("worker", worker).Str("job", string(job)).Msg("a worker was lost during the restart")
 		lost[job] = worker
 		t.opt.Log.Remove(worker, job)
 	}
