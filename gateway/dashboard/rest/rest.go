@@ -1,5 +1,5 @@
 // Package rest is the REST interface of openYuanrong's dashboard: /api/v1, /api/logs and /api/cluster_status.
-// yr's own page does not use it. gateway/dashboard/README.md lists the routes.
+// yr's own page does not use it. docs/http.md lists the routes.
 package rest
 
 import (
