@@ -20,11 +20,11 @@ func (in *Instance) revivable() bool {
 	return in.record != nil && in.record.GetRestarts() < in.record.GetCreate().GetOptions().GetRecoverRetryTimes()
 }
 
-// Fence stops the workers of instances that another node may recreate, because this node is isolated.
+// Fence pauses the workers of instances that another node may recreate, because this node is isolated.
 func (t *Table) Fence() {
 	for _, in := range t.instances {
 		if in.revivable() && in.worker != nil {
-			in.worker.Stop("its node has lost touch with the cluster, which makes it anew elsewhere")
+			in.worker.Pause()
 		}
 	}
 }

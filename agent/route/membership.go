@@ -120,7 +120,7 @@ func (r *Router) peerLost(loss *peers.Loss) {
 }
 
 // Isolated is called when the leader is about to declare this node unreachable. Before it returns, the work that other nodes
-// could restart is stopped.
+// could restart is paused.
 func (r *Router) Isolated() {
 	r.loop.Do(func() {
 		r.peers.SetIsolated(true)
@@ -130,7 +130,7 @@ func (r *Router) Isolated() {
 
 func (r *Router) fenceIfIsolated() {
 	if r.peers.Isolated() {
-		r.workers.StopOrphans()
+		r.workers.PauseOrphans()
 		r.instances.Fence()
 	}
 }
@@ -139,6 +139,7 @@ func (r *Router) fenceIfIsolated() {
 func (r *Router) Regained(wasUnreachable bool) {
 	r.loop.Do(func() {
 		r.peers.SetIsolated(false)
+		r.workers.EndPauses(wasUnreachable)
 		if wasUnreachable {
 			r.peers.SetAway()
 			r.instances.ReclaimDurable()
@@ -179,6 +180,7 @@ func (r *Router) Reborn(incarnation uint64) {
 		r.instances.YieldDurable()
 		r.instances.EndExpendable()
 		r.peers.LoseAll()
+		r.workers.EndPauses(true)
 		r.data.Reborn(incarnation)
 		r.instances.RenewNames()
 		r.capacity.Groups().Reincarnated()

@@ -135,7 +135,11 @@ func (s *Session) handlePeerMessage(f *frame) error {
 	case *wirepb.Hired:
 		r.workers.HandleStarted(p, m)
 	case *wirepb.Dismiss:
-		r.workers.HandleStop(p, m)
+		if m.GetAction() == wirepb.Dismiss_STOP {
+			r.workers.HandleStop(p, m)
+		} else {
+			r.workers.HandlePause(p, m)
+		}
 	case *wirepb.Gone:
 		r.workers.HandleGone(p, m)
 	case *wirepb.KeptWorker:

@@ -62,6 +62,7 @@ type node struct {
 	workerLog workerLog
 
 	resumeDelay atomic.Int64 // before a worker connects to the next daemon
+	exitDelay   atomic.Int64 // between the end of a worker's connection and its exit
 
 	mu      sync.Mutex
 	workers map[yr.ID]*worker
@@ -295,6 +296,7 @@ func (n *node) exit(w *worker, id yr.ID, text string) {
 		_ = w.nc.Close()
 	}
 	n.mu.Unlock()
+	time.Sleep(time.Duration(n.exitDelay.Load()))
 	n.current().WorkerExited(launch.Exit{Worker: id, PID: 1, Text: text})
 }
 
@@ -545,3 +547,5 @@ func (d *driver) request(frame func(corr uint64) []byte) *wirepb.Status {
 }
 
 func (*node) ApplyWeight(yr.ID) {}
+
+func (*node) SetPaused(yr.ID, bool) bool { return false }

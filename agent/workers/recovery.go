@@ -309,12 +309,15 @@ func (t *Table) HandleKept(host *peers.Peer, m *wirepb.KeptWorker, instances Ins
 func (t *Table) PeerSuspended(peer *peers.Peer) {
 	s := t.shared.Of(peer)
 	for _, p := range s.remote.All() {
-		p.up = false
+		p.up, p.w.paused = false, pauses{} // the request may be lost, and an isolated node repeats it
 		p.w.Changed()
 	}
 	for _, p := range s.relayed {
 		p.relay.OwnerRestarted()
 		p.w.Changed()
+		if p.w.paused.byOwner { // the new daemon does not know whether the instance was recreated
+			p.w.Stop(isolatedReason)
+		}
 	}
 	s.drain = handover{}
 	t.requests.withdraw(peer)
@@ -332,6 +335,9 @@ func (t *Table) Resync(peer *peers.Peer, suspended, recovered bool) {
 		if suspended || !p.claimed {
 			p.claimed = p.claimed || recovered
 			p.reportKept()
+			if p.w.retiring { // the peer's calls would be in doubt if this daemon crashed before the worker's exit
+				p.forwardNow(wire.AppendU64(nil, wire.Yield, p.relay.Last(), int(wire.YieldRetiring)))
+			}
 		}
 	}
 	for number, p := range s.ended {

@@ -27,6 +27,8 @@ import (
 type Launcher interface {
 	Start(launch.Spec)
 	Kill(worker yr.ID)
+	// SetPaused halts a worker's processes or lets them continue, and reports whether that was possible.
+	SetPaused(worker yr.ID, paused bool) bool
 	ApplyWeight(worker yr.ID)
 	// Warm prepares for a first worker.
 	Warm(tenant yr.Tenant, language, interpreter string, env map[string]string)

@@ -26,15 +26,6 @@ func (w *Worker) restartable() bool {
 	return !w.Instance.IsZero() && w.Restarts < w.Options.GetRecoverRetryTimes()
 }
 
-// StopOrphans stops the instances of peers that an isolated node cannot reach, if those peers may restart them.
-func (t *Table) StopOrphans() {
-	for _, w := range t.workers {
-		if p := w.relayed(); p != nil && (p.peer == nil || p.peer.Silent() && w.restartable()) {
-			w.Stop("its node has lost touch with the cluster")
-		}
-	}
-}
-
 // FailOver takes from unreachable peers the work that can run elsewhere.
 func (t *Table) FailOver() {
 	for _, w := range t.workers {

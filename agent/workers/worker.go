@@ -139,6 +139,7 @@ type Worker struct {
 	fencedAt    time.Time // since when its progress page keeps it from starting calls, or zero
 	aborted     []uint64  // deliveries for which it is killed if it turns out to run them
 	abortBy     time.Time
+	paused      pauses
 	retiring    bool // it takes no more calls, and is stopped when it has answered all
 
 	waitingPrograms int       // see ProgramWaits
@@ -376,6 +377,7 @@ func (w *Worker) stop(reason string, graceful bool) {
 
 func (w *Worker) markEnding(reason string) {
 	w.ending = reason
+	w.killIfPaused()
 	w.Changed()
 	w.table.opt.Capacity.MarkEnding(&w.Claim)
 }

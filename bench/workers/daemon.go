@@ -103,6 +103,7 @@ func (d *daemon) Kill(id yr.ID) {
 	}()
 }
 
+func (d *daemon) SetPaused(yr.ID, bool) bool                        { return false }
 func (d *daemon) ApplyWeight(yr.ID)                                 {}
 func (d *daemon) Warm(yr.Tenant, string, string, map[string]string) {}
 func (d *daemon) Knows(string) error                                { return nil }

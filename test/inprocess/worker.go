@@ -50,6 +50,7 @@ type launcher struct {
 }
 
 func (l *launcher) Warm(yr.Tenant, string, string, map[string]string) {}
+func (l *launcher) SetPaused(yr.ID, bool) bool                        { return false }
 func (l *launcher) ApplyWeight(yr.ID)                                 {}
 func (l *launcher) Knows(string) error                                { return nil }
 

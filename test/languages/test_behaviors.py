@@ -28,7 +28,7 @@ from node import pause
 
 each_language = pytest.mark.parametrize("language", LANGUAGES)
 CALLS = 24
-# In seconds. Four seconds after its last heartbeat, a node rightly stops the instances that may restart elsewhere.
+# In seconds. Five seconds after a node's last heartbeat, its instances rightly restart elsewhere.
 LONGEST_PAUSE = 2
 
 
@@ -100,7 +100,6 @@ def test_each_program_reads_the_keys_of_the_others(programs):
 
 def test_no_call_is_lost_or_repeated_through_pauses_and_crashes(machines, programs, tmp_path):
     """All programs have calls under way when the daemon of their workers, or their own, stops."""
-    # The master's crash is last. If its restart is slow, the known fault no-leader-restarts-instances resets counters.
     faults = [(place, end) for end in (signal.SIGCONT, signal.SIGKILL) for place in ("stale", "bare", "home")]
     expect(programs, "", "create", "stale", "faults-{}")
     expect(programs, "", "wrap", "first")  # Java loads its serializers now, which would take most of a pause

@@ -3,6 +3,8 @@
 package several
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,7 +12,6 @@ import (
 
 	"yr/test/harness"
 	"yr/test/harness/fault"
-	"yr/test/harness/known"
 )
 
 // TestLongLeaderFails takes the leader of three masters away, in every way in turn, while programs work on the others.
@@ -81,11 +82,12 @@ func TestLongNoMasterForAWhile(t *testing.T) {
 	}
 }
 
-// TestLongADetachedInstanceKeepsItsStateWithoutAMaster pauses the only master. The instance's own node has no fault.
-func TestLongADetachedInstanceKeepsItsStateWithoutAMaster(t *testing.T) {
+// TestLongInstancesKeepTheirStateWithoutAMaster pauses the only master. The instances run on their creator's node, on a
+// third node, and on the master.
+func TestLongInstancesKeepTheirStateWithoutAMaster(t *testing.T) {
 	t.Parallel()
-	c := harness.StartComputer(t, 1, 1)
-	p := driver(c.Nodes[1], `
+	c := harness.StartComputer(t, 1, 2)
+	const counters = `
 @yr.instance
 class Counter:
     count = 0
@@ -94,22 +96,36 @@ class Counter:
         self.count += 1
         return self.count
 
+def create(node, lifecycle):
+    return Counter.options(on(node, recover_retry_times=3, custom_extensions=lifecycle)).invoke()
+
 yr.init()
-options = on("b", name="counter", recover_retry_times=3, custom_extensions={"lifecycle": "detached"})
-counter = Counter.options(options).invoke()
-say("counted", yr.get(counter.next.invoke()))
-sys.stdin.readline()
-say("and then", yr.get(counter.next.invoke()))
-counter.terminate()
-`)
-	p.Says("counted 1")
-	c.Nodes[0].Host.Pause()
-	time.Sleep(6 * time.Second) // longer than the unreachable timeout
-	c.Nodes[0].Host.Resume()
-	c.Whole()
-	p.Tell("")
-	said := p.MustEnd()
-	known.Fault(t, "no-leader-restarts-instances", func(t require.TestingT) { require.Contains(t, said, "and then 2") })
+counters = [create(node, lifecycle) for node in "abc" for lifecycle in ({}, {"lifecycle": "detached"})]
+for turn in range(1, 4):
+    say(f"turn {turn}:", *yr.get([counter.next.invoke() for counter in counters]))
+    sys.stdin.readline()
+for counter in counters:
+    counter.terminate()
+`
+	programs := []*harness.Program{driver(c.Nodes[0], counters), driver(c.Nodes[1], counters)}
+	for count := 1; count <= 3; count++ {
+		for _, p := range programs {
+			turn := fmt.Sprintf("turn %d:", count)
+			require.Equal(t, turn+strings.Repeat(fmt.Sprint(" ", count), 6), p.Says(turn))
+		}
+		if count < 3 {
+			c.Nodes[0].Host.Pause()
+			time.Sleep(6 * time.Second) // longer than the unreachable timeout
+			c.Nodes[0].Host.Resume()
+			c.Whole()
+		}
+		for _, p := range programs {
+			p.Tell("")
+		}
+	}
+	for _, p := range programs {
+		p.MustEnd()
+	}
 }
 
 // TestLongPowerFailsEverywhere ends everything at one moment. What was promised to be kept is there afterwards, the rest is cleanly gone.

@@ -97,6 +97,14 @@ func (l *launcher) Kill(id yr.ID) {
 	}()
 }
 
+func (l *launcher) SetPaused(id yr.ID, paused bool) bool {
+	w := l.find(id)
+	if w != nil && !l.daemon.ended() {
+		w.setPaused(paused)
+	}
+	return w != nil
+}
+
 func (l *launcher) Survivors() (all []launch.Survivor) {
 	l.parent.mu.Lock()
 	defer l.parent.mu.Unlock()

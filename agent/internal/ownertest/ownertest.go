@@ -114,6 +114,7 @@ func (l launcher) Start(spec launch.Spec)                          { l.n.Started
 func (l launcher) Kill(id yr.ID)                                   { l.n.Killed = append(l.n.Killed, id) }
 func (launcher) Warm(yr.Tenant, string, string, map[string]string) {}
 func (l launcher) ApplyWeight(id yr.ID)                            { l.n.Weighted = append(l.n.Weighted, id) }
+func (launcher) SetPaused(yr.ID, bool) bool                        { return false }
 func (launcher) Knows(string) error                                { return nil }
 
 // noKeys is a data system without keys.

@@ -79,6 +79,55 @@ func (StreamMove_Step) EnumDescriptor() ([]byte, []int) {
 	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55, 0}
 }
 
+type Dismiss_Action int32
+
+const (
+	Dismiss_STOP     Dismiss_Action = 0
+	Dismiss_PAUSE    Dismiss_Action = 1 // while its owner reaches no leader. A node of 0.5 stops the worker instead
+	Dismiss_CONTINUE Dismiss_Action = 2
+)
+
+// Enum value maps for Dismiss_Action.
+var (
+	Dismiss_Action_name = map[int32]string{
+		0: "STOP",
+		1: "PAUSE",
+		2: "CONTINUE",
+	}
+	Dismiss_Action_value = map[string]int32{
+		"STOP":     0,
+		"PAUSE":    1,
+		"CONTINUE": 2,
+	}
+)
+
+func (x Dismiss_Action) Enum() *Dismiss_Action {
+	p := new(Dismiss_Action)
+	*p = x
+	return p
+}
+
+func (x Dismiss_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Dismiss_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_pkg_wire_control_proto_enumTypes[1].Descriptor()
+}
+
+func (Dismiss_Action) Type() protoreflect.EnumType {
+	return &file_pkg_wire_control_proto_enumTypes[1]
+}
+
+func (x Dismiss_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Dismiss_Action.Descriptor instead.
+func (Dismiss_Action) EnumDescriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59, 0}
+}
+
 type Hello struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Role            uint32                 `protobuf:"varint,1,opt,name=role,proto3" json:"role,omitempty"`                                             // yr.Role: 1 driver, 2 worker, 3 data
@@ -5975,6 +6024,7 @@ type Dismiss struct {
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Graceful      bool                   `protobuf:"varint,3,opt,name=graceful,proto3" json:"graceful,omitempty"` // what it runs may end as after terminate
+	Action        Dismiss_Action         `protobuf:"varint,4,opt,name=action,proto3,enum=yr.wire.Dismiss_Action" json:"action,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6028,6 +6078,13 @@ func (x *Dismiss) GetGraceful() bool {
 		return x.Graceful
 	}
 	return false
+}
+
+func (x *Dismiss) GetAction() Dismiss_Action {
+	if x != nil {
+		return x.Action
+	}
+	return Dismiss_STOP
 }
 
 // Gone says that a remote worker has ended, and how far it had come.
@@ -7359,11 +7416,16 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x05waits\x18\x05 \x01(\tR\x05waits\x1a<\n" +
 	"\x0eAvailableEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"U\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb3\x01\n" +
 	"\aDismiss\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
-	"\bgraceful\x18\x03 \x01(\bR\bgraceful\"\xbc\x01\n" +
+	"\bgraceful\x18\x03 \x01(\bR\bgraceful\x12/\n" +
+	"\x06action\x18\x04 \x01(\x0e2\x17.yr.wire.Dismiss.ActionR\x06action\"+\n" +
+	"\x06Action\x12\b\n" +
+	"\x04STOP\x10\x00\x12\t\n" +
+	"\x05PAUSE\x10\x01\x12\f\n" +
+	"\bCONTINUE\x10\x02\"\xbc\x01\n" +
 	"\x04Gone\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
@@ -7440,175 +7502,177 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 	return file_pkg_wire_control_proto_rawDescData
 }
 
-var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_pkg_wire_control_proto_goTypes = []any{
 	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
-	(*Hello)(nil),            // 1: yr.wire.Hello
-	(*WorkerState)(nil),      // 2: yr.wire.WorkerState
-	(*Welcome)(nil),          // 3: yr.wire.Welcome
-	(*WorkerAssignment)(nil), // 4: yr.wire.WorkerAssignment
-	(*Options)(nil),          // 5: yr.wire.Options
-	(*Affinity)(nil),         // 6: yr.wire.Affinity
-	(*LabelTest)(nil),        // 7: yr.wire.LabelTest
-	(*Port)(nil),             // 8: yr.wire.Port
-	(*GroupAsk)(nil),         // 9: yr.wire.GroupAsk
-	(*GroupAnswer)(nil),      // 10: yr.wire.GroupAnswer
-	(*ResourceGroup)(nil),    // 11: yr.wire.ResourceGroup
-	(*Bundle)(nil),           // 12: yr.wire.Bundle
-	(*Measures)(nil),         // 13: yr.wire.Measures
-	(*Measure)(nil),          // 14: yr.wire.Measure
-	(*Value)(nil),            // 15: yr.wire.Value
-	(*Symbol)(nil),           // 16: yr.wire.Symbol
-	(*Function)(nil),         // 17: yr.wire.Function
-	(*Create)(nil),           // 18: yr.wire.Create
-	(*Bind)(nil),             // 19: yr.wire.Bind
-	(*Locate)(nil),           // 20: yr.wire.Locate
-	(*Located)(nil),          // 21: yr.wire.Located
-	(*Location)(nil),         // 22: yr.wire.Location
-	(*Lookup)(nil),           // 23: yr.wire.Lookup
-	(*Found)(nil),            // 24: yr.wire.Found
-	(*Kill)(nil),             // 25: yr.wire.Kill
-	(*Cancel)(nil),           // 26: yr.wire.Cancel
-	(*Status)(nil),           // 27: yr.wire.Status
-	(*InstanceEvent)(nil),    // 28: yr.wire.InstanceEvent
-	(*Shutdown)(nil),         // 29: yr.wire.Shutdown
-	(*LeaseRequest)(nil),     // 30: yr.wire.LeaseRequest
-	(*Lease)(nil),            // 31: yr.wire.Lease
-	(*MapRequest)(nil),       // 32: yr.wire.MapRequest
-	(*RecordAsk)(nil),        // 33: yr.wire.RecordAsk
-	(*RecordRange)(nil),      // 34: yr.wire.RecordRange
-	(*RecordTxn)(nil),        // 35: yr.wire.RecordTxn
-	(*RecordCondition)(nil),  // 36: yr.wire.RecordCondition
-	(*RecordWrite)(nil),      // 37: yr.wire.RecordWrite
-	(*RecordWatch)(nil),      // 38: yr.wire.RecordWatch
-	(*RecordAnswer)(nil),     // 39: yr.wire.RecordAnswer
-	(*Record)(nil),           // 40: yr.wire.Record
-	(*KeyAsk)(nil),           // 41: yr.wire.KeyAsk
-	(*KeyUpdate)(nil),        // 42: yr.wire.KeyUpdate
-	(*KeyLatch)(nil),         // 43: yr.wire.KeyLatch
-	(*KeyList)(nil),          // 44: yr.wire.KeyList
-	(*KeyStats)(nil),         // 45: yr.wire.KeyStats
-	(*KeyAnswer)(nil),        // 46: yr.wire.KeyAnswer
-	(*KeyStat)(nil),          // 47: yr.wire.KeyStat
-	(*Greet)(nil),            // 48: yr.wire.Greet
-	(*DeviceShare)(nil),      // 49: yr.wire.DeviceShare
-	(*Demand)(nil),           // 50: yr.wire.Demand
-	(*GroupDemand)(nil),      // 51: yr.wire.GroupDemand
-	(*ResourceSet)(nil),      // 52: yr.wire.ResourceSet
-	(*HandOver)(nil),         // 53: yr.wire.HandOver
-	(*HandedOver)(nil),       // 54: yr.wire.HandedOver
-	(*Heirs)(nil),            // 55: yr.wire.Heirs
-	(*StreamMove)(nil),       // 56: yr.wire.StreamMove
-	(*JobInfo)(nil),          // 57: yr.wire.JobInfo
-	(*Hire)(nil),             // 58: yr.wire.Hire
-	(*Hired)(nil),            // 59: yr.wire.Hired
-	(*Dismiss)(nil),          // 60: yr.wire.Dismiss
-	(*Gone)(nil),             // 61: yr.wire.Gone
-	(*Reserve)(nil),          // 62: yr.wire.Reserve
-	(*Reserved)(nil),         // 63: yr.wire.Reserved
-	(*Unreserve)(nil),        // 64: yr.wire.Unreserve
-	(*JobEnd)(nil),           // 65: yr.wire.JobEnd
-	(*KeptWorker)(nil),       // 66: yr.wire.KeptWorker
-	(*WantedWorker)(nil),     // 67: yr.wire.WantedWorker
-	(*ResumedWorker)(nil),    // 68: yr.wire.ResumedWorker
-	(*KeptInstance)(nil),     // 69: yr.wire.KeptInstance
-	nil,                      // 70: yr.wire.Hello.EnvVarsEntry
-	nil,                      // 71: yr.wire.Options.CustomResourcesEntry
-	nil,                      // 72: yr.wire.Options.EnvVarsEntry
-	nil,                      // 73: yr.wire.Options.CustomExtensionsEntry
-	nil,                      // 74: yr.wire.Options.ConcurrencyGroupsEntry
-	nil,                      // 75: yr.wire.Options.MethodGroupsEntry
-	nil,                      // 76: yr.wire.Bundle.ResourcesEntry
-	nil,                      // 77: yr.wire.Measure.LabelsEntry
-	nil,                      // 78: yr.wire.GroupDemand.BundlesEntry
-	nil,                      // 79: yr.wire.ResourceSet.ThousandthsEntry
-	nil,                      // 80: yr.wire.HandedOver.WorkersEntry
-	nil,                      // 81: yr.wire.JobInfo.EnvVarsEntry
-	nil,                      // 82: yr.wire.Hire.NeedEntry
-	nil,                      // 83: yr.wire.Hired.AvailableEntry
-	nil,                      // 84: yr.wire.Reserve.NeedEntry
-	nil,                      // 85: yr.wire.KeptInstance.IncarnationsEntry
-	nil,                      // 86: yr.wire.KeptInstance.OutagesEntry
+	(Dismiss_Action)(0),      // 1: yr.wire.Dismiss.Action
+	(*Hello)(nil),            // 2: yr.wire.Hello
+	(*WorkerState)(nil),      // 3: yr.wire.WorkerState
+	(*Welcome)(nil),          // 4: yr.wire.Welcome
+	(*WorkerAssignment)(nil), // 5: yr.wire.WorkerAssignment
+	(*Options)(nil),          // 6: yr.wire.Options
+	(*Affinity)(nil),         // 7: yr.wire.Affinity
+	(*LabelTest)(nil),        // 8: yr.wire.LabelTest
+	(*Port)(nil),             // 9: yr.wire.Port
+	(*GroupAsk)(nil),         // 10: yr.wire.GroupAsk
+	(*GroupAnswer)(nil),      // 11: yr.wire.GroupAnswer
+	(*ResourceGroup)(nil),    // 12: yr.wire.ResourceGroup
+	(*Bundle)(nil),           // 13: yr.wire.Bundle
+	(*Measures)(nil),         // 14: yr.wire.Measures
+	(*Measure)(nil),          // 15: yr.wire.Measure
+	(*Value)(nil),            // 16: yr.wire.Value
+	(*Symbol)(nil),           // 17: yr.wire.Symbol
+	(*Function)(nil),         // 18: yr.wire.Function
+	(*Create)(nil),           // 19: yr.wire.Create
+	(*Bind)(nil),             // 20: yr.wire.Bind
+	(*Locate)(nil),           // 21: yr.wire.Locate
+	(*Located)(nil),          // 22: yr.wire.Located
+	(*Location)(nil),         // 23: yr.wire.Location
+	(*Lookup)(nil),           // 24: yr.wire.Lookup
+	(*Found)(nil),            // 25: yr.wire.Found
+	(*Kill)(nil),             // 26: yr.wire.Kill
+	(*Cancel)(nil),           // 27: yr.wire.Cancel
+	(*Status)(nil),           // 28: yr.wire.Status
+	(*InstanceEvent)(nil),    // 29: yr.wire.InstanceEvent
+	(*Shutdown)(nil),         // 30: yr.wire.Shutdown
+	(*LeaseRequest)(nil),     // 31: yr.wire.LeaseRequest
+	(*Lease)(nil),            // 32: yr.wire.Lease
+	(*MapRequest)(nil),       // 33: yr.wire.MapRequest
+	(*RecordAsk)(nil),        // 34: yr.wire.RecordAsk
+	(*RecordRange)(nil),      // 35: yr.wire.RecordRange
+	(*RecordTxn)(nil),        // 36: yr.wire.RecordTxn
+	(*RecordCondition)(nil),  // 37: yr.wire.RecordCondition
+	(*RecordWrite)(nil),      // 38: yr.wire.RecordWrite
+	(*RecordWatch)(nil),      // 39: yr.wire.RecordWatch
+	(*RecordAnswer)(nil),     // 40: yr.wire.RecordAnswer
+	(*Record)(nil),           // 41: yr.wire.Record
+	(*KeyAsk)(nil),           // 42: yr.wire.KeyAsk
+	(*KeyUpdate)(nil),        // 43: yr.wire.KeyUpdate
+	(*KeyLatch)(nil),         // 44: yr.wire.KeyLatch
+	(*KeyList)(nil),          // 45: yr.wire.KeyList
+	(*KeyStats)(nil),         // 46: yr.wire.KeyStats
+	(*KeyAnswer)(nil),        // 47: yr.wire.KeyAnswer
+	(*KeyStat)(nil),          // 48: yr.wire.KeyStat
+	(*Greet)(nil),            // 49: yr.wire.Greet
+	(*DeviceShare)(nil),      // 50: yr.wire.DeviceShare
+	(*Demand)(nil),           // 51: yr.wire.Demand
+	(*GroupDemand)(nil),      // 52: yr.wire.GroupDemand
+	(*ResourceSet)(nil),      // 53: yr.wire.ResourceSet
+	(*HandOver)(nil),         // 54: yr.wire.HandOver
+	(*HandedOver)(nil),       // 55: yr.wire.HandedOver
+	(*Heirs)(nil),            // 56: yr.wire.Heirs
+	(*StreamMove)(nil),       // 57: yr.wire.StreamMove
+	(*JobInfo)(nil),          // 58: yr.wire.JobInfo
+	(*Hire)(nil),             // 59: yr.wire.Hire
+	(*Hired)(nil),            // 60: yr.wire.Hired
+	(*Dismiss)(nil),          // 61: yr.wire.Dismiss
+	(*Gone)(nil),             // 62: yr.wire.Gone
+	(*Reserve)(nil),          // 63: yr.wire.Reserve
+	(*Reserved)(nil),         // 64: yr.wire.Reserved
+	(*Unreserve)(nil),        // 65: yr.wire.Unreserve
+	(*JobEnd)(nil),           // 66: yr.wire.JobEnd
+	(*KeptWorker)(nil),       // 67: yr.wire.KeptWorker
+	(*WantedWorker)(nil),     // 68: yr.wire.WantedWorker
+	(*ResumedWorker)(nil),    // 69: yr.wire.ResumedWorker
+	(*KeptInstance)(nil),     // 70: yr.wire.KeptInstance
+	nil,                      // 71: yr.wire.Hello.EnvVarsEntry
+	nil,                      // 72: yr.wire.Options.CustomResourcesEntry
+	nil,                      // 73: yr.wire.Options.EnvVarsEntry
+	nil,                      // 74: yr.wire.Options.CustomExtensionsEntry
+	nil,                      // 75: yr.wire.Options.ConcurrencyGroupsEntry
+	nil,                      // 76: yr.wire.Options.MethodGroupsEntry
+	nil,                      // 77: yr.wire.Bundle.ResourcesEntry
+	nil,                      // 78: yr.wire.Measure.LabelsEntry
+	nil,                      // 79: yr.wire.GroupDemand.BundlesEntry
+	nil,                      // 80: yr.wire.ResourceSet.ThousandthsEntry
+	nil,                      // 81: yr.wire.HandedOver.WorkersEntry
+	nil,                      // 82: yr.wire.JobInfo.EnvVarsEntry
+	nil,                      // 83: yr.wire.Hire.NeedEntry
+	nil,                      // 84: yr.wire.Hired.AvailableEntry
+	nil,                      // 85: yr.wire.Reserve.NeedEntry
+	nil,                      // 86: yr.wire.KeptInstance.IncarnationsEntry
+	nil,                      // 87: yr.wire.KeptInstance.OutagesEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
-	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
-	70, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
-	31, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
-	1,  // 3: yr.wire.Welcome.inherited:type_name -> yr.wire.Hello
-	5,  // 4: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
-	49, // 5: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
-	49, // 6: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
-	71, // 7: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
-	72, // 8: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
-	73, // 9: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
-	74, // 10: yr.wire.Options.concurrency_groups:type_name -> yr.wire.Options.ConcurrencyGroupsEntry
-	75, // 11: yr.wire.Options.method_groups:type_name -> yr.wire.Options.MethodGroupsEntry
-	6,  // 12: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
-	8,  // 13: yr.wire.Options.ports:type_name -> yr.wire.Port
-	7,  // 14: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
-	11, // 15: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
-	27, // 16: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
-	11, // 17: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
-	12, // 18: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
-	27, // 19: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	76, // 20: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
-	14, // 21: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	77, // 22: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
-	15, // 23: yr.wire.Function.code_value:type_name -> yr.wire.Value
-	5,  // 24: yr.wire.Function.options:type_name -> yr.wire.Options
-	16, // 25: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
-	5,  // 26: yr.wire.Create.options:type_name -> yr.wire.Options
-	16, // 27: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
-	22, // 28: yr.wire.Located.objects:type_name -> yr.wire.Location
-	27, // 29: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
-	27, // 30: yr.wire.Lease.status:type_name -> yr.wire.Status
-	34, // 31: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
-	35, // 32: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
-	38, // 33: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
-	36, // 34: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
-	37, // 35: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
-	27, // 36: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
-	40, // 37: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
-	43, // 38: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
-	44, // 39: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
-	45, // 40: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
-	42, // 41: yr.wire.KeyAsk.update:type_name -> yr.wire.KeyUpdate
-	42, // 42: yr.wire.KeyAsk.stop_renewing:type_name -> yr.wire.KeyUpdate
-	27, // 43: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	47, // 44: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	5,  // 45: yr.wire.Demand.options:type_name -> yr.wire.Options
-	51, // 46: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
-	78, // 47: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
-	52, // 48: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
-	52, // 49: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
-	79, // 50: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
-	49, // 51: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
-	69, // 52: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	69, // 53: yr.wire.HandOver.upgrade:type_name -> yr.wire.KeptInstance
-	80, // 54: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	3,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
+	71, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
+	32, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
+	2,  // 3: yr.wire.Welcome.inherited:type_name -> yr.wire.Hello
+	6,  // 4: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
+	50, // 5: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
+	50, // 6: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
+	72, // 7: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
+	73, // 8: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
+	74, // 9: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
+	75, // 10: yr.wire.Options.concurrency_groups:type_name -> yr.wire.Options.ConcurrencyGroupsEntry
+	76, // 11: yr.wire.Options.method_groups:type_name -> yr.wire.Options.MethodGroupsEntry
+	7,  // 12: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
+	9,  // 13: yr.wire.Options.ports:type_name -> yr.wire.Port
+	8,  // 14: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
+	12, // 15: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
+	28, // 16: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
+	12, // 17: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
+	13, // 18: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
+	28, // 19: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
+	77, // 20: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	15, // 21: yr.wire.Measures.measures:type_name -> yr.wire.Measure
+	78, // 22: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	16, // 23: yr.wire.Function.code_value:type_name -> yr.wire.Value
+	6,  // 24: yr.wire.Function.options:type_name -> yr.wire.Options
+	17, // 25: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
+	6,  // 26: yr.wire.Create.options:type_name -> yr.wire.Options
+	17, // 27: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
+	23, // 28: yr.wire.Located.objects:type_name -> yr.wire.Location
+	28, // 29: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
+	28, // 30: yr.wire.Lease.status:type_name -> yr.wire.Status
+	35, // 31: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
+	36, // 32: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
+	39, // 33: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
+	37, // 34: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
+	38, // 35: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
+	28, // 36: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
+	41, // 37: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
+	44, // 38: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
+	45, // 39: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
+	46, // 40: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
+	43, // 41: yr.wire.KeyAsk.update:type_name -> yr.wire.KeyUpdate
+	43, // 42: yr.wire.KeyAsk.stop_renewing:type_name -> yr.wire.KeyUpdate
+	28, // 43: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	48, // 44: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	6,  // 45: yr.wire.Demand.options:type_name -> yr.wire.Options
+	52, // 46: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
+	79, // 47: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
+	53, // 48: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
+	53, // 49: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
+	80, // 50: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
+	50, // 51: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
+	70, // 52: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	70, // 53: yr.wire.HandOver.upgrade:type_name -> yr.wire.KeptInstance
+	81, // 54: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
 	0,  // 55: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	81, // 56: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	57, // 57: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 58: yr.wire.Hire.options:type_name -> yr.wire.Options
-	82, // 59: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	27, // 60: yr.wire.Hired.status:type_name -> yr.wire.Status
-	83, // 61: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	84, // 62: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	57, // 63: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	27, // 64: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	58, // 65: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 66: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	57, // 67: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	85, // 68: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	86, // 69: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
-	11, // 70: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
-	52, // 71: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	72, // [72:72] is the sub-list for method output_type
-	72, // [72:72] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	82, // 56: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	58, // 57: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	6,  // 58: yr.wire.Hire.options:type_name -> yr.wire.Options
+	83, // 59: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	28, // 60: yr.wire.Hired.status:type_name -> yr.wire.Status
+	84, // 61: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	1,  // 62: yr.wire.Dismiss.action:type_name -> yr.wire.Dismiss.Action
+	85, // 63: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	58, // 64: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	28, // 65: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	59, // 66: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	19, // 67: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	58, // 68: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	86, // 69: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	87, // 70: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
+	12, // 71: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
+	53, // 72: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -7646,7 +7710,7 @@ func file_pkg_wire_control_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   0,
