@@ -1,7 +1,9 @@
 package route_test
 
 import (
+	"fmt"
 	"maps"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -98,5 +100,69 @@ func TestAnIdleWorkerThatEndsUnnoticedBeforeItsOwnersCrashLeavesNoCallInDoubt(t 
 				require.Equal(t, "ran", d.result(unstarted).text)
 			})
 		})
+	}
+}
+
+// Programs compete for the few workers of another node, which start and end all the time. That node's daemon may crash,
+// and then their own is paused and crashes. No worker is killed, so every call must have its result.
+func TestNoCallIsInDoubtAfterItsHomesCrashWhileWorkersComeAndGo(t *testing.T) {
+	for seed := range uint64(30) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { crashAmidCompetition(t, rand.New(rand.NewPCG(seed, 0))) }) //nolint:gosec // seeded
+		})
+	}
+}
+
+func crashAmidCompetition(t *testing.T, random *rand.Rand) {
+	upTo := func(limit time.Duration) time.Duration { // small values are as likely as large ones
+		return time.Duration(random.Int64N(int64(limit))) >> random.IntN(8)
+	}
+	l, nodes := newLab(t, cores(1), cores(4))
+	l.latency.Store(int64(upTo(100 * time.Millisecond)))
+	home, whole := nodes[0], &wirepb.Options{Cpu: 2000}
+	var drivers []*driver
+	sent := map[*driver][]*wire.Call{}
+	for i := range 3 {
+		d := home.driver(&wirepb.Hello{Job: fmt.Sprint("job-", i)})
+		drivers = append(drivers, d)
+		d.define(whole)
+	}
+	callAWhile := func() {
+		for range random.IntN(20) {
+			d, command := drivers[random.IntN(len(drivers))], "sleep "+upTo(300*time.Millisecond).String()
+			sent[d] = append(sent[d], &wire.Call{ID: d.call(1, command), Target: 1, Returns: 1, Args: []byte(command)})
+			time.Sleep(upTo(time.Second))
+		}
+	}
+	nodes[1].exitDelay.Store(int64(upTo(2 * time.Second)))
+	defer time.Sleep(2 * time.Second) // for the last exits
+	defer nodes[1].exitDelay.Store(0)
+	for range 2 {
+		callAWhile()
+		if random.IntN(2) == 0 {
+			nodes[1].crash()
+			callAWhile()
+		}
+		for _, d := range drivers {
+			d.settle()
+		}
+		l.silence(home)
+		time.Sleep(upTo(1900 * time.Millisecond))
+		home.crash(drivers...)
+		for _, d := range drivers {
+			resent := defineFrame(1, whole)
+			for _, call := range sent[d] {
+				if _, isAnswered := d.results[call.ID]; !isAnswered {
+					resent = wire.AppendCall(resent, wire.Resent, call)
+				}
+			}
+			d.resume(nil, resent)
+		}
+		for _, d := range drivers {
+			for _, call := range sent[d] {
+				result := d.result(call.ID)
+				require.Equal(t, yr.OK, result.code, result.text)
+			}
+		}
 	}
 }

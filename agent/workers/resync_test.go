@@ -58,3 +58,21 @@ func TestAnEndedWorkerIsReportedToARestartedOwnerUntilItsExitIsConfirmed(t *test
 	})
 	require.Empty(t, n.Link.Take(wire.Kept, wire.Gone))
 }
+
+func TestARestartedOwnerLearnsThatItsWorkerWasWithdrawn(t *testing.T) {
+	n := ownertest.New(t)
+	owner, process, id := n.Peer(), n.Process(), yr.NewID()
+	n.Do(func() {
+		require.NoError(t, n.Workers.HandleStart(owner, &wirepb.Hire{Number: 7, WorkerId: id[:], Job: n.Job.Info()}))
+		n.Workers.Get(id).Connect(process.Client, nil)
+		n.Workers.Get(id).Stop("others need its room")
+	})
+	withdrawal := n.Link.Take(wire.FromWorker)
+	require.Len(t, withdrawal, 1)
+
+	n.Do(func() {
+		n.Workers.PeerSuspended(owner)
+		n.Workers.Resync(owner, true, false)
+	})
+	require.Equal(t, withdrawal, n.Link.Take(wire.FromWorker))
+}
