@@ -58,13 +58,13 @@ func (f *sessionFiles) path(id yr.ID, pid int) string {
 
 func (f *sessionFiles) remove(id yr.ID, pid int) { _ = os.Remove(f.path(id, pid)) }
 
-// alive lists the sessions whose processes still run, and forgets the others.
-func (f *sessionFiles) alive() []yr.ID {
+// alive returns the sessions whose processes still run with their pids, and forgets the others.
+func (f *sessionFiles) alive() map[yr.ID]int {
 	entries, err := os.ReadDir(f.dir)
 	if err != nil {
 		return nil
 	}
-	var list []yr.ID
+	pids := make(map[yr.ID]int)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), nodePrefix) || strings.HasPrefix(e.Name(), workerPrefix) {
 			continue
@@ -76,9 +76,9 @@ func (f *sessionFiles) alive() []yr.ID {
 			_ = os.Remove(filepath.Join(f.dir, e.Name()))
 			continue
 		}
-		list = append(list, id)
+		pids[id] = pid
 	}
-	return list
+	return pids
 }
 
 // remember marks that this node has to do with another one, and nodes lists those.

@@ -302,12 +302,13 @@ func (s *Store) adopt(name string, f *os.File) error {
 
 // EndRecovery says that no session will come back from before a restart: adopted
 // segments that nobody claimed are the store's, and go when their last blob does.
-func (s *Store) EndRecovery() {
+// The kept segments stay untouched until a later call does not name them.
+func (s *Store) EndRecovery(kept ...uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.recovered = true
 	for _, g := range s.segments {
-		if g.adopted {
+		if g.adopted && !slices.Contains(kept, g.number) {
 			g.adopted, g.foreign, g.freed = false, true, true
 			s.settle(g)
 		}

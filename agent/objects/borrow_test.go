@@ -90,7 +90,7 @@ func TestARestartedNodeReleasesAnObjectOnlyWhenItIsUnused(t *testing.T) {
 				require.NoError(t, home.HandleObject(id, []wire.Value{{}}))
 			}
 		}
-		n.EndRecovery(n.Objects.EndRecovery)
+		n.EndRecovery(func() { n.Objects.EndRecovery(nil) })
 		if used {
 			require.Empty(t, n.Link.Take(wire.Release), events)
 			p.End()
@@ -198,6 +198,6 @@ func TestACrashDuringAReconstructionIsALostConnection(t *testing.T) {
 	n.BeginRecovery()
 	n.Objects.BeginRecovery()
 	require.NoError(t, n.Process().HandleReference(wire.Retain, id))
-	n.EndRecovery(n.Objects.EndRecovery)
+	n.EndRecovery(func() { n.Objects.EndRecovery(nil) })
 	require.Equal(t, yr.Communication, n.Objects.Value(n.Objects.Get(id), nil).Code)
 }

@@ -173,7 +173,8 @@ func (t *Table) recoverBorrowed(p *peers.Peer, id yr.ID, v *wire.Value) error {
 }
 
 // EndRecovery looks for the values that no client has announced, and releases what nothing refers to any more.
-func (t *Table) EndRecovery() {
+// absentPIDs are the processes whose sessions have not come back.
+func (t *Table) EndRecovery(absentPIDs []int) {
 	for _, id := range t.savedObjects(valueRecord) {
 		if o := t.Get(id); o != nil && o.Owner().IsZero() { // otherwise a resent call will set it
 			t.restore(o)
@@ -196,8 +197,7 @@ func (t *Table) EndRecovery() {
 	for _, id := range held {
 		t.keepInherited(t.Get(id))
 	}
-	t.opt.Store.EndRecovery()
-	t.UnholdAll(pack(held))
+	t.releaseInherited(held, absentPIDs)
 	t.recovered.End()
 	t.recovered = nil
 }

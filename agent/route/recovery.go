@@ -1,6 +1,9 @@
 package route
 
 import (
+	"maps"
+	"os"
+	"slices"
 	"time"
 
 	"yr/agent/jobs"
@@ -16,20 +19,17 @@ const RecoveryTimeout = 5 * time.Second
 
 type recovery struct {
 	deadline time.Time
-	drivers  map[yr.ID]bool // that have not resumed their session
+	drivers  map[yr.ID]int // the sessions that were not resumed, and their pids; 0 for a process that shares no memory
 
 	awaitsGroups bool // the records of detached resource groups have not been read
 }
 
 // Recover tells a router, before Open, that it takes over from one that crashed:
-// which workers still run, which sessions were connected, and with which other nodes
+// which workers still run, which sessions were connected from which pids, and with which other nodes
 // it had to do.
-func (r *Router) Recover(survivors []launch.Survivor, sessions []yr.ID, nodes []yr.Node) {
+func (r *Router) Recover(survivors []launch.Survivor, sessions map[yr.ID]int, nodes []yr.Node) {
 	defer r.loop.View().Unlock()
-	r.recovery = recovery{r.loop.Now().Add(RecoveryTimeout), make(map[yr.ID]bool), r.opt.Keeper != nil}
-	for _, id := range sessions {
-		r.recovery.drivers[id] = true
-	}
+	r.recovery = recovery{r.loop.Now().Add(RecoveryTimeout), sessions, r.opt.Keeper != nil}
 	r.loop.BeginRecovery()
 	r.peers.Await(nodes)
 	r.objects.BeginRecovery()
@@ -77,7 +77,9 @@ func (r *Router) reconcile() {
 	r.opt.Log.Info().Int("lost_workers", r.workers.Awaited()).Int("lost_drivers", len(r.recovery.drivers)).Msg("recovered from a restart")
 	r.calls.EndRecovery(r.workers.EndRecovery()) // first, because the next steps can deliver calls
 	r.capacity.EndRecovery()
-	r.objects.EndRecovery()
+	// A session in the daemon's own process has ended with the previous daemon.
+	mapsNothing := func(pid int) bool { return pid == 0 || pid == os.Getpid() }
+	r.objects.EndRecovery(slices.DeleteFunc(slices.Collect(maps.Values(r.recovery.drivers)), mapsNothing))
 	r.instances.EndRecovery()
 	for j := range r.jobs.All() {
 		if j.Ended() { // some of its workers and peers may have come back only after its end

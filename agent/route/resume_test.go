@@ -86,9 +86,9 @@ func (n *node) crash(drivers ...*driver) {
 	n.kept.mu.Unlock()
 	require.NoError(n.t, n.store.Open(n.t.Context()))
 	r := n.newRouter()
-	var ids []yr.ID
+	ids := map[yr.ID]int{}
 	for _, d := range drivers {
-		ids = append(ids, d.prefix.ID(0))
+		ids[d.prefix.ID(0)] = 0
 	}
 	var others []yr.Node
 	if n.lab != nil {

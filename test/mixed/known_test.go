@@ -29,12 +29,7 @@ type failure struct {
 }
 
 // A large program can match several rows. The first counts.
-var knownFaults = []knownFault{
-	{name: "busy-process-loses-session", matches: func(f failure) bool {
-		step, inside := f.At(f.Path)
-		return len(f.faults) > 0 && slices.ContainsFunc(append(inside, step.Start), isBusy)
-	}},
-}
+var knownFaults []knownFault
 
 // recognize returns the name of the known fault that a failure matches, or nothing.
 func recognize(f failure) string {
@@ -44,10 +39,6 @@ func recognize(f failure) string {
 		}
 	}
 	return ""
-}
-
-func isBusy(w *tree.Work) bool {
-	return w != nil && (w.Stays == tree.Computing || w.Stays == tree.Paused)
 }
 
 func hasKind(works []*tree.Work, kinds ...tree.Kind) bool {
