@@ -59,6 +59,7 @@ const (
 	ChildTenant             Rule = "child-tenant"
 	ActorThreads            Rule = "actor-threads"
 	ThreadCircles           Rule = "thread-circles"
+	EqualCalls              Rule = "equal-calls"
 	SecondInit              Rule = "second-init"
 	CronPeriod              Rule = "cron-period"
 	TenantUserIds           Rule = "tenant-user-ids"
@@ -301,6 +302,11 @@ var table = []Change{
 		Rule: ThreadCircles, Scope: Program, Since: "0.6", Option: "",
 		Old: "a circle of calls through a thread of an actor's method can wait until the method ends",
 		New: "a circle of calls through any thread of a method fails at once",
+	},
+	{
+		Rule: EqualCalls, Scope: Program, Since: "0.6", Option: "`key`",
+		Old: "equal calls from several threads of an actor's method can swap their results in a retry",
+		New: "such calls fail if their results differ",
 	},
 	{
 		Rule: SecondInit, Scope: Program, Since: "0.6", Option: "`yr.is_initialized`",

@@ -4,6 +4,7 @@ import asyncio
 import collections
 import contextvars
 import hashlib
+import itertools
 import queue
 import random
 import subprocess
@@ -111,6 +112,12 @@ def listen(ledger):
         Ledger.named(ledger).add(entry)
 
 
+@yr.task
+def count_questions():
+    for number in itertools.count():
+        tasks.receive("next").reply(number)
+
+
 def cause(effect, name):
     """Have the effect's name added to a ledger."""
     add = Ledger.named(name).add
@@ -134,7 +141,7 @@ def through(ways, work):
 def outcome_of(work):
     try:
         work()
-    except actors.ActorError as e:
+    except (actors.ActorError, yr.exception.YRError) as e:
         return f"{e.code} {e}"
     return "done"
 
@@ -146,6 +153,11 @@ class Ledger(actors.Actor):
     def next_number(self):
         self.add("numbers")
         return self.state["numbers"]
+
+    def take(self, raises=False):
+        if self.state and raises:
+            raise LookupError
+        return not self.state and self.state.setdefault("taken", True)
 
     def read(self):
         return self.state
@@ -235,6 +247,65 @@ class Clerk(actors.Actor):
             Path(marker).touch()
             raise ConnectionError
 
+    def request_twice(self, way, request):
+        ledger, outcomes = Ledger.named("a"), []
+        counter = count_questions.start() if request == "ask" else None
+        work = {
+            "number": ledger.next_number,
+            "number with a key": lambda: ledger.next_number.options(key=str(len(outcomes)))(),
+            "take": ledger.take,
+            "take or raise": lambda: ledger.take(True),
+            "add": lambda: ledger.add("equal"),
+            "start": lambda: record.start("a", "equal"),
+            "run": lambda: record.start("a", "equal").id,
+            "ask": lambda: counter.ask("next"),
+        }[request]
+
+        async def in_task():
+            outcomes.append(outcome_of(work))
+
+        for _ in range(2):
+            if way == "asyncio tasks":
+                asyncio.run(in_task())
+            else:
+                WAYS[way](lambda: outcomes.append(outcome_of(work)))
+        return outcomes
+
+    async def count_in_order(self):
+        number = Ledger.named("a").next_number
+        return [number(), await number.aio(), await number.aio(), number()]
+
+    async def count_at_once(self):
+        await asyncio.gather(*(Ledger.named("a").next_number.aio() for _ in range(2)))
+
+    def serve_queue(self, way, kind, effect):
+        name, outcomes = uuid.uuid4().hex, []
+        works = shared(name, getattr(queue, kind))
+        Clerk.named("other").put(name, effect)
+
+        def serve():
+            outcomes.append(outcome_of(lambda: cause(works.get(), "a")))
+            works.put("own")
+            outcomes.append(outcome_of(lambda: Ledger.named("a").add(works.get())))
+
+        WAYS[way](serve)
+        return outcomes
+
+    def put(self, name, item):
+        shared(name, queue.Queue).put(item)
+
+    def use_connection(self, name, is_first):
+        pool = shared(name, queue.LifoQueue)
+        if is_first:
+            pool.put(object())
+
+        def work():
+            connection = pool.get()
+            cause("tell", "a")
+            pool.put(connection)
+
+        in_own_pool(work)
+
     def add_in_a_process(self, ledger):
         """Return the error output of a child process that calls the ledger."""
         call = f"""import sys, yr; yr.init()
@@ -307,11 +378,73 @@ def test_threads_leave_the_method_the_keys_that_it_had_in_0_5():
         assert Ledger.named("a").read() == {"by 0.5.0": 2, "equal": 1}
 
 
-@pytest.mark.known_fault("actor-queue-thread")
-def test_a_thread_that_reads_a_queue_works_for_the_method_that_fills_it():
+def test_a_thread_that_reads_a_queue_does_not_work_for_the_method_that_started_it():
     with yr.testing.Simulator():
         Clerk.named("lender").lend_thread("a")
         assert Ledger.named("a").read() == {}
+
+
+def share_queue(way, kind, effect):
+    """Return the outcomes of a thread that does an item of another method, then one of its own, and the ledger."""
+    with yr.testing.Simulator():
+        outcomes = Clerk.named("a").serve_queue.options(key="k")(way, kind, effect)
+        return outcomes, Ledger.named("a").read()
+
+
+@pytest.mark.parametrize("way", [way for way in WAYS if way != "to_thread"])  # which names its method by a context
+def test_a_thread_is_refused_while_it_has_an_item_of_another_method(way):
+    for kind, effect in zip(itertools.cycle(["Queue", "LifoQueue", "PriorityQueue"]), EFFECTS):
+        (foreign, own), ledger = share_queue(way, kind, effect)
+        assert foreign.startswith("4008") and "has put into a queue" in foreign, (kind, effect)
+        assert (own, ledger) == ("done", {"own": 1})
+
+
+@pytest.mark.edition("0.5")
+def test_in_edition_0_5_a_thread_with_an_item_of_another_method_is_reported():
+    _edition.met.clear()
+    assert share_queue("thread", "Queue", "call") == (["done", "done"], {"call": 1, "own": 1})
+    assert "actor-threads" in _edition.met
+
+
+def test_threads_of_several_methods_can_share_a_pool_of_connections():
+    with yr.testing.Simulator():
+        pool = uuid.uuid4().hex
+        for clerk in "abc":
+            Clerk.named(clerk).use_connection(pool, clerk == "a")
+        assert Ledger.named("a").read() == {"tell": 3}
+
+
+def two_requests(way, request, key="k"):
+    with yr.testing.Simulator():
+        method = Clerk.named("a").request_twice
+        return (method.options(key=key) if key else method)(way, request)
+
+
+@pytest.mark.parametrize("way", [*WAYS, "asyncio tasks"])
+def test_equal_calls_of_threads_with_different_results_are_refused(way):
+    for request in "number", "take", "take or raise", "run", "ask":
+        first, second = two_requests(way, request)
+        assert first == "done" and second.startswith("4008") and "its own key" in second, request
+    for request in "add", "start", "number with a key":
+        assert two_requests(way, request) == ["done", "done"], request
+    assert two_requests(way, "number", key="") == ["done", "done"]  # such a call is never retried
+
+
+def test_equal_calls_of_one_caller_may_have_different_results():
+    with yr.testing.Simulator():
+        assert Clerk.named("a").count_in_order.options(key="k")() == [1, 2, 3, 4]
+
+
+def test_a_coroutines_equal_calls_are_refused_if_they_race():
+    with yr.testing.Simulator(), pytest.raises(actors.ActorError, match="its own key"):
+        Clerk.named("a").count_at_once.options(key="k")()
+
+
+@pytest.mark.edition("0.5")
+def test_in_edition_0_5_equal_calls_with_different_results_are_reported():
+    _edition.met.clear()
+    assert two_requests("thread", "number") == ["done", "done"]
+    assert "equal-calls" in _edition.met
 
 
 @pytest.mark.known_fault("actor-equal-calls")

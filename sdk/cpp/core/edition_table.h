@@ -121,6 +121,9 @@ constexpr Rule kActorThreads{"actor-threads", "0.6",
 constexpr Rule kThreadCircles{"thread-circles", "0.6",
     "a circle of calls through a thread of an actor's method can wait until the method ends",
     "a circle of calls through any thread of a method fails at once"};
+constexpr Rule kEqualCalls{"equal-calls", "0.6",
+    "equal calls from several threads of an actor's method can swap their results in a retry",
+    "such calls fail if their results differ"};
 constexpr Rule kSecondInit{"second-init", "0.6",
     "a second `yr.init` raises an error",
     "a second `yr.init` with equal options does nothing"};
@@ -171,6 +174,7 @@ constexpr Rule kRules[] = {
     kChildTenant,
     kActorThreads,
     kThreadCircles,
+    kEqualCalls,
     kSecondInit,
     kCronPeriod,
     kCppMembers,

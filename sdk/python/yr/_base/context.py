@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import sys
+import threading
 from contextvars import ContextVar
 from typing import Any, Callable, Generic, TypeVar
 
@@ -107,23 +108,37 @@ def host_actors() -> None:
 turn: ContextVar[Any] = ContextVar("yr_actor_turn", default=None)  # an actors._calls.RunningCall
 message: ContextVar[Any] = ContextVar("yr_message")  # the idempotency.Scope of the turn's requests
 in_thread: ContextVar[bool] = ContextVar("yr_in_thread", default=False)  # the turn's method has passed work to it
+# The IDs of the queues from which such a thread holds an item of another turn. With any, it belongs to no turn.
+foreign_queues: ContextVar[frozenset[int]] = ContextVar("yr_foreign_queues", default=frozenset())
+_thread = threading.local()  # ``job`` identifies the run of a bound function, also if that enters another context
 branch: ContextVar[Any] = ContextVar("yr_branch", default=None)  # a tasks.steps.branches.Branch
 step: ContextVar[Any] = ContextVar("yr_step", default=None)  # a tasks.steps.branches.StepCall
 
 
 def bind_to_turn(function: Callable[..., T], running: Any, others: dict[ContextVar[Any], Any]) -> Callable[..., T]:
     """Return a function that is part of the calling code's turn in any thread, and leaves that thread as it was."""
-    values = {turn: running, message: message.get(None), in_thread: True, **others}
+    values = {turn: running, message: message.get(None), in_thread: True, foreign_queues: foreign_queues.get()}
+    values.update(others)
 
     def run(*args: Any, **kwargs: Any) -> T:
         tokens = [variable.set(value) for variable, value in values.items()]
+        outer, _thread.job = getattr(_thread, "job", None), object()
         try:
             return function(*args, **kwargs)
         finally:
+            _thread.job = outer
             for token in tokens:
                 token.var.reset(token)
 
     return run
+
+
+def caller() -> object:
+    """Return the asyncio task, the job or the thread of the calling code. The requests of one caller have an order."""
+    asyncio = sys.modules.get("asyncio.tasks")
+    if asyncio and (loop := asyncio.events._get_running_loop()) and (task := asyncio.current_task(loop)):
+        return task
+    return getattr(_thread, "job", None) or threading.get_ident()
 
 
 # ---- forks

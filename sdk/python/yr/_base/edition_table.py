@@ -45,6 +45,7 @@ class Rule:
     CHILD_TENANT = "child-tenant"
     ACTOR_THREADS = "actor-threads"
     THREAD_CIRCLES = "thread-circles"
+    EQUAL_CALLS = "equal-calls"
     SECOND_INIT = "second-init"
     CRON_PERIOD = "cron-period"
     CPP_MEMBERS = "cpp-members"
@@ -232,6 +233,11 @@ CHANGES = {
         "0.6",
         "a circle of calls through a thread of an actor's method can wait until the method ends",
         "a circle of calls through any thread of a method fails at once",
+    ),
+    Rule.EQUAL_CALLS: (
+        "0.6",
+        "equal calls from several threads of an actor's method can swap their results in a retry",
+        "such calls fail if their results differ",
     ),
     Rule.SECOND_INIT: (
         "0.6",

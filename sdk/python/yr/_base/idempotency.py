@@ -10,9 +10,18 @@ from typing import Any, Callable
 from yr._base import context, edition
 from yr._base.context import in_thread, message as entered
 
-_USAGE = 4008
+USAGE = 4008
 step_scope: Callable[[], Scope | None] | None = None  # set in a process that runs tasks
 thread_check: Callable[[], object] | None = None  # set in a process that runs actors
+
+
+class _EqualRequests:
+    """What the equal requests of one attempt have returned, and to whom."""
+
+    def __init__(self) -> None:
+        self.callers: set[object] = set()
+        self.results: set[int] = set()  # hashes
+        self.changed = False  # a retry gets a stored result
 
 
 class Scope:
@@ -22,9 +31,11 @@ class Scope:
         self.message, self.begun = message, time.time()
         self.digest = digest  # of a request, without readings of the clock
         self.counts: dict[bytes, int] = {}  # of equal requests
+        self.equals: dict[bytes, _EqualRequests] = {}  # by digest; only in an actor's method
+        self.unanswered: dict[str, bytes] = {}  # the digest of each key, until ``may_be_swapped`` has its result
         self.changed = False  # a request has changed another actor or a task
         self.has_ended = False
-        self.lock = threading.Lock()  # protects ``counts``
+        self.lock = threading.Lock()  # protects ``counts`` and ``equals``
 
     def __enter__(self) -> Scope:
         self._token = entered.set(self if self.message else None)
@@ -37,7 +48,9 @@ class Scope:
 
 def _current() -> Scope | None:
     scope: Scope | None = entered.get(step_scope() if step_scope else None)
-    return None if scope and scope.has_ended and in_thread.get() else scope  # the thread may serve other messages now
+    if scope and in_thread.get() and (scope.has_ended or context.foreign_queues.get()):
+        return None  # the thread may serve other messages now
+    return scope
 
 
 def check_caller(error: Callable[..., Exception]) -> None:
@@ -55,7 +68,7 @@ def refuse_process(error: Callable[..., Exception]) -> None:
         " repeat its effect. Return the result to the method and make the call there, or start the process in a task"
     )
     if edition.has(edition.Rule.ACTOR_THREADS):
-        raise error(_USAGE, message=text)
+        raise error(USAGE, message=text)
     edition.notice(edition.Rule.ACTOR_THREADS, text)
 
 
@@ -85,4 +98,33 @@ def next_key(*request: Any) -> str | None:
         digest += b" in a thread"
     with scope.lock:
         scope.counts[digest] = count = scope.counts.get(digest, 0) + 1
-    return "actor-" + hashlib.sha256(ascii((scope.message, digest, count)).encode()).hexdigest()[:32]
+    key = "actor-" + hashlib.sha256(ascii((scope.message, digest, count)).encode()).hexdigest()[:32]
+    if context.turn.get():
+        scope.unanswered[key] = digest
+    return key
+
+
+def may_be_swapped(key: str | None, what: str, result: Any, changed: bool = True, caller: object = None) -> str:
+    """Note the result of a request. Return the text of an error if a retry could give it to another thread.
+
+    Equal requests get their keys in the order of their arrival, which differs between attempts if they have several
+    callers. That is harmless if their results are equal, or if none is stored.
+    """
+    scope: Scope | None = entered.get(None)
+    if not (scope and key and (digest := scope.unanswered.pop(key, None))):
+        return ""
+    with scope.lock:
+        equals = scope.equals.setdefault(digest, _EqualRequests())
+        equals.callers.add(caller or context.caller())
+        equals.results.add(hash(repr(result)))
+        equals.changed |= changed
+        if not equals.changed or len(equals.callers) == 1 or len(equals.results) == 1:
+            return ""
+    text = (
+        f"{what} has run, but another thread, job or asyncio task of this method has made an equal request with another"
+        " result, and a retry could swap the results. Give each request its own key, or arguments that differ"
+    )
+    if edition.has(edition.Rule.EQUAL_CALLS):
+        return text
+    edition.notice(edition.Rule.EQUAL_CALLS, text)
+    return ""

@@ -32,6 +32,7 @@ class Effects:
     def __init__(self) -> None:
         self.held: list[dict[str, Any]] = []
         self.is_closed = False  # the method has ended
+        self.read_queues: set[int] = set()  # the IDs of the queues from which the method or a thread has taken items
         self._lock = threading.Lock()
 
     def hold(self, effect: dict[str, Any]) -> bool:
@@ -74,7 +75,7 @@ running_call: ContextVar[RunningCall | None] = context.turn
 def current_call() -> RunningCall | None:
     """hot: return the call that the calling thread belongs to. In an actor's worker, every thread needs one."""
     running = running_call.get()
-    if running is not None and not running.effects.is_closed:
+    if running is not None and not running.effects.is_closed and not context.foreign_queues.get():
         return running
     if running is not None or context.hosts_actors:
         _refuse_thread()
@@ -84,11 +85,18 @@ def current_call() -> RunningCall | None:
 
 
 def _refuse_thread() -> None:
-    text = (
-        f"thread {threading.current_thread().name!r} calls an actor or a task, but belongs to no running method of an"
-        " actor, so a retry could repeat its effect. Wait for the thread in the method that starts it, submit the work"
-        " to a ThreadPoolExecutor, or use actors.tell or a task for work in the background"
-    )
+    if context.foreign_queues.get():
+        why = (
+            "has taken an item that another method has put into a queue, so its effect would count for the wrong"
+            " method. Submit the work to a shared ThreadPoolExecutor instead"
+        )
+    else:
+        why = (
+            "belongs to no running method of an actor, so a retry could repeat its effect. Wait for the thread in the"
+            " method that starts it, submit the work to a ThreadPoolExecutor, or use actors.tell or a task for work in"
+            " the background"
+        )
+    text = f"thread {threading.current_thread().name!r} calls an actor or a task, but {why}"
     if _edition.has(_edition.Rule.ACTOR_THREADS):
         raise _node.ActorError(_node.USAGE, message=text)
     _edition.notice(_edition.Rule.ACTOR_THREADS, text)
@@ -196,7 +204,7 @@ class Call:
     payload: _encoding.Payload | None
     parent: str = ""
 
-    def send(self, key: str | None) -> Reply:
+    def send(self, key: str | None, caller: object = None) -> Reply:
         """Send the call and wait. With a key, the reply to a call that changed something is stored for retries."""
         running = current_call()
         chain = None if running is None else running.waiting_actors(self.address)
@@ -214,9 +222,17 @@ class Call:
         if not key and _idempotency.is_active():
             key = _idempotency.next_key(self.address, self.action, self.payload and self.payload.plain())
         name, shown = f"{self.address[0]}.{self.action}", (self.address[1], self.payload)
-        response = Reply(*_as_step(name, shown, key, lambda key: (reply := self._request(key, chain), reply.changed)))
+        try:
+            sent = _as_step(name, shown, key, lambda key: (reply := self._request(key, chain), reply.changed))
+        except _node.ActorError as e:
+            if running and e.code == _node.USER_EXCEPTION:
+                _check_result(key, name, Reply(type(e), {}, False), caller)
+            raise
+        response = Reply(*sent)
         if response.changed:
             _idempotency.note_change()
+        if running:
+            _check_result(key, name, response, caller)
         return response
 
     def _request(self, key: str | None, chain: list[str] | None) -> Reply:
@@ -238,7 +254,12 @@ class Call:
         import asyncio
 
         loop = asyncio.get_running_loop()
-        return await loop.run_in_executor(_node.threads.get(), copy_context().run, self.send, key)
+        return await loop.run_in_executor(_node.threads.get(), copy_context().run, self.send, key, context.caller())
+
+
+def _check_result(key: str | None, name: str, reply: Reply, caller: object) -> None:
+    if text := _idempotency.may_be_swapped(key, f"the call of {name}", reply.plain, reply.changed, caller):
+        raise _node.ActorError(_node.USAGE, message=text)
 
 
 def _as_step(name: str, shown: tuple[str, _encoding.Payload | None], key: str | None, send: Callable[..., Any]) -> Any:

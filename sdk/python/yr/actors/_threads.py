@@ -6,6 +6,7 @@ They get only the context variables of that call. The user's own variables stay 
 from __future__ import annotations
 
 import functools
+import queue
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from multiprocessing.pool import ThreadPool
@@ -35,6 +36,10 @@ def install() -> None:
     interpreter.patch(Future, "add_done_callback", _add_done_callback, running_call.get)
     for name in _POOL_METHODS:
         interpreter.patch(ThreadPool, name, functools.partial(_submit_to_thread_pool, name), running_call.get)
+    for cls in queue.Queue, queue.LifoQueue, queue.PriorityQueue:
+        if cls.__module__ == "queue":  # gevent's replacements cannot be patched
+            interpreter.patch(cls, "_put", _put, running_call.get)
+            interpreter.patch(cls, "_get", _get, lambda: True)  # any reader must remove the item's entry
 
 
 def _bind(call: RunningCall, function: Callable[..., Any], is_awaited: bool = False) -> Callable[..., Any]:
@@ -74,3 +79,30 @@ def _submit_to_thread_pool(name: str, call: RunningCall, submit: Any, pool: Any,
         elif kwargs.get(parameter) is not None:
             kwargs[parameter] = _bind(call, kwargs[parameter], is_awaited)
     return submit(pool, *positional, **kwargs)
+
+
+def _put(call: RunningCall, put: Any, shared: Any, item: Any) -> None:
+    """Note whose work an item is. The queue's lock is held, here and in ``_get``."""
+    put(shared, item)
+    foreign = context.foreign_queues.get()
+    if id(shared) not in call.effects.read_queues:
+        vars(shared).setdefault("_yr_owners", {}).setdefault(id(item), []).append(None if foreign else call.effects)
+    elif id(shared) in foreign:  # the queue is a pool, as of connections, and the thread returns what it has taken
+        context.foreign_queues.set(foreign - {id(shared)})
+
+
+def _get(_: bool, get: Any, shared: Any) -> Any:
+    """Have a method's thread belong to no method while its last item from a queue is the work of another."""
+    item, call = get(shared), running_call.get()
+    is_foreign, owners = False, vars(shared).get("_yr_owners")
+    if owners and (of_item := owners.get(id(item))):  # one object can be in the queue several times
+        owner = of_item.pop(-1 if isinstance(shared, queue.LifoQueue) else 0)
+        is_foreign = call is not None and owner is not call.effects
+        if not of_item:
+            del owners[id(item)]
+    if call is not None:
+        call.effects.read_queues.add(id(shared))
+        if context.in_thread.get():
+            others = context.foreign_queues.get() - {id(shared)}
+            context.foreign_queues.set(others | {id(shared)} if is_foreign else others)
+    return item

@@ -45,7 +45,10 @@ def ask(id: str, event: str, value: Any, key: str | None, timeout: float) -> Any
         with client.blocking():
             return _wait_for_reply(id, event, keyed["key"], timeout), True
 
-    return once("ask", (id, event, value), request)
+    reply = once("ask", (id, event, value), request)
+    if text := _idempotency.may_be_swapped(message["key"], f"the question {event!r}", reply):
+        raise YRRuntimeError(_idempotency.USAGE, message=text)
+    return reply
 
 
 def _wait_for_reply(id: str, event: str, key: str, timeout: float) -> Any:

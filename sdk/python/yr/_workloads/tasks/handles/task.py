@@ -105,7 +105,9 @@ class Task(Generic[P, R]):
         _idempotency.check_caller(YRRuntimeError)
         _idempotency.note_change()
         if "key" not in self._options and (key := _idempotency.next_key("start", self._origin.name, args, kwargs)):
-            return self.options(key=key).start(*args, **kwargs)
+            run = self.options(key=key).start(*args, **kwargs)
+            text = _idempotency.may_be_swapped(key, f"the start of task {self._origin.name}", key)
+            return _RefusedRun(text) if text else run
         inputs = self._inputs()
         return self._start([inputs.of(args, kwargs)], inputs, args, kwargs)[0]
 
@@ -281,6 +283,20 @@ class Task(Generic[P, R]):
                 client.post("/values", {"queue": queue, "value": value})
             ids = client.post(path, body)
         return list(map(Run, ids))
+
+
+class _RefusedRun(Run[Any]):
+    """The handle of a run that a retry could give to another thread. The start is valid, and only its use fails."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+
+    def __repr__(self) -> str:
+        return "<run without a usable ID>"
+
+    @property
+    def id(self) -> str:  # type: ignore[override]
+        raise YRRuntimeError(_idempotency.USAGE, message=self._text)
 
 
 def _import_task(entry: str, options: dict[str, Any]) -> Task[..., Any]:
