@@ -294,6 +294,17 @@ class Clerk(actors.Actor):
     def put(self, name, item):
         shared(name, queue.Queue).put(item)
 
+    def start_echo(self, name, calls_asker):
+        requests = shared(name, queue.Queue)
+        threading.Thread(target=lambda: requests.get().put("tell"), daemon=True).start()
+        if calls_asker:
+            Clerk.named("asker").ask_echo(name)
+
+    def ask_echo(self, name):
+        replies = queue.Queue()
+        shared(name, queue.Queue).put(replies)
+        in_own_pool(lambda: cause(replies.get(timeout=TIMEOUT), "a"))
+
     def use_connection(self, name, is_first):
         pool = shared(name, queue.LifoQueue)
         if is_first:
@@ -412,6 +423,16 @@ def test_threads_of_several_methods_can_share_a_pool_of_connections():
         for clerk in "abc":
             Clerk.named(clerk).use_connection(pool, clerk == "a")
         assert Ledger.named("a").read() == {"tell": 3}
+
+
+@pytest.mark.parametrize("lender_has_ended", [False, True])
+def test_a_thread_can_ask_another_methods_thread_that_calls_no_actor(lender_has_ended):
+    with yr.testing.Simulator():
+        name = uuid.uuid4().hex
+        Clerk.named("lender").start_echo(name, not lender_has_ended)
+        if lender_has_ended:
+            Clerk.named("asker").ask_echo(name)
+        assert Ledger.named("a").read() == {"tell": 1}
 
 
 def two_requests(way, request, key="k"):

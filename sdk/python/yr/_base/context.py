@@ -108,8 +108,8 @@ def host_actors() -> None:
 turn: ContextVar[Any] = ContextVar("yr_actor_turn", default=None)  # an actors._calls.RunningCall
 message: ContextVar[Any] = ContextVar("yr_message")  # the idempotency.Scope of the turn's requests
 in_thread: ContextVar[bool] = ContextVar("yr_in_thread", default=False)  # the turn's method has passed work to it
-# The IDs of the queues from which such a thread holds an item of another turn. With any, it belongs to no turn.
-foreign_queues: ContextVar[frozenset[int]] = ContextVar("yr_foreign_queues", default=frozenset())
+# The items of other turns that such a thread holds, as the queue's ID and that turn. With any, it belongs to no turn.
+foreign_items: ContextVar[tuple[tuple[int, Any], ...]] = ContextVar("yr_foreign_items", default=())
 _thread = threading.local()  # ``job`` identifies the run of a bound function, also if that enters another context
 branch: ContextVar[Any] = ContextVar("yr_branch", default=None)  # a tasks.steps.branches.Branch
 step: ContextVar[Any] = ContextVar("yr_step", default=None)  # a tasks.steps.branches.StepCall
@@ -117,7 +117,7 @@ step: ContextVar[Any] = ContextVar("yr_step", default=None)  # a tasks.steps.bra
 
 def bind_to_turn(function: Callable[..., T], running: Any, others: dict[ContextVar[Any], Any]) -> Callable[..., T]:
     """Return a function that is part of the calling code's turn in any thread, and leaves that thread as it was."""
-    values = {turn: running, message: message.get(None), in_thread: True, foreign_queues: foreign_queues.get()}
+    values = {turn: running, message: message.get(None), in_thread: True, foreign_items: foreign_items.get()}
     values.update(others)
 
     def run(*args: Any, **kwargs: Any) -> T:

@@ -48,7 +48,7 @@ class Scope:
 
 def _current() -> Scope | None:
     scope: Scope | None = entered.get(step_scope() if step_scope else None)
-    if scope and in_thread.get() and (scope.has_ended or context.foreign_queues.get()):
+    if scope and in_thread.get() and (scope.has_ended or context.foreign_items.get()):
         return None  # the thread may serve other messages now
     return scope
 

@@ -32,7 +32,7 @@ class Effects:
     def __init__(self) -> None:
         self.held: list[dict[str, Any]] = []
         self.is_closed = False  # the method has ended
-        self.read_queues: set[int] = set()  # the IDs of the queues from which the method or a thread has taken items
+        self.read_queues: set[tuple[int, int]] = set()  # IDs of a thread, and of a queue from which it has taken items
         self._lock = threading.Lock()
 
     def hold(self, effect: dict[str, Any]) -> bool:
@@ -75,7 +75,7 @@ running_call: ContextVar[RunningCall | None] = context.turn
 def current_call() -> RunningCall | None:
     """hot: return the call that the calling thread belongs to. In an actor's worker, every thread needs one."""
     running = running_call.get()
-    if running is not None and not running.effects.is_closed and not context.foreign_queues.get():
+    if running is not None and not running.effects.is_closed and not context.foreign_items.get():
         return running
     if running is not None or context.hosts_actors:
         _refuse_thread()
@@ -85,7 +85,8 @@ def current_call() -> RunningCall | None:
 
 
 def _refuse_thread() -> None:
-    if context.foreign_queues.get():
+    running = running_call.get()
+    if running and not running.effects.is_closed:
         why = (
             "has taken an item that another method has put into a queue, so its effect would count for the wrong"
             " method. Submit the work to a shared ThreadPoolExecutor instead"

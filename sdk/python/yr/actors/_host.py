@@ -120,7 +120,7 @@ class Host:
         of, effects = self._classes[system], _calls.Effects()
         running_call = _calls.RunningCall((system, name), [*callers, f"{system}/{name}"], effects)
         context.in_thread.set(False)  # asgiref copies variables back from its threads, unless they are set here
-        context.foreign_queues.set(frozenset())
+        context.foreign_items.set(())
         token, slotted = _calls.running_call.set(running_call), _records.slotted.set({})
         try:
             _django.renew_connections()

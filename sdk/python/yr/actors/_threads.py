@@ -15,9 +15,10 @@ from typing import Any, Callable
 from yr._base import context, records as _records
 from yr._workloads.tasks import interpreter
 
-from ._calls import RunningCall, running_call
+from ._calls import Effects, RunningCall, running_call
 
 _SDK_THREADS = ("yr-", "batch of ")  # these serve all calls of the process
+_MAX_FOREIGN_ITEMS = 8  # earlier ones that a thread remembers, since it may never read their queues again
 
 # The methods of ThreadPool, and the positions of their arguments that the pool calls.
 _POOL_METHODS = {
@@ -84,25 +85,30 @@ def _submit_to_thread_pool(name: str, call: RunningCall, submit: Any, pool: Any,
 def _put(call: RunningCall, put: Any, shared: Any, item: Any) -> None:
     """Note whose work an item is. The queue's lock is held, here and in ``_get``."""
     put(shared, item)
-    foreign = context.foreign_queues.get()
-    if id(shared) not in call.effects.read_queues:
-        vars(shared).setdefault("_yr_owners", {}).setdefault(id(item), []).append(None if foreign else call.effects)
-    elif id(shared) in foreign:  # the queue is a pool, as of connections, and the thread returns what it has taken
-        context.foreign_queues.set(foreign - {id(shared)})
+    foreign = context.foreign_items.get()
+    if (threading.get_ident(), id(shared)) in call.effects.read_queues:
+        _set_foreign_item(shared, None)  # the queue is a pool, as of connections, and the item returns to it
+    elif foreign or not call.effects.is_closed:
+        owner = foreign[-1][1] if foreign else call.effects  # a reply belongs to the method that has asked
+        vars(shared).setdefault("_yr_owners", {}).setdefault(id(item), []).append(owner)
 
 
 def _get(_: bool, get: Any, shared: Any) -> Any:
     """Have a method's thread belong to no method while its last item from a queue is the work of another."""
     item, call = get(shared), running_call.get()
-    is_foreign, owners = False, vars(shared).get("_yr_owners")
+    owner, owners = None, vars(shared).get("_yr_owners")
     if owners and (of_item := owners.get(id(item))):  # one object can be in the queue several times
         owner = of_item.pop(-1 if isinstance(shared, queue.LifoQueue) else 0)
-        is_foreign = call is not None and owner is not call.effects
         if not of_item:
             del owners[id(item)]
     if call is not None:
-        call.effects.read_queues.add(id(shared))
-        if context.in_thread.get():
-            others = context.foreign_queues.get() - {id(shared)}
-            context.foreign_queues.set(others | {id(shared)} if is_foreign else others)
+        if not call.effects.is_closed:  # a thread that outlives its method may read any number of queues
+            call.effects.read_queues.add((threading.get_ident(), id(shared)))
+        _set_foreign_item(shared, None if owner is call.effects else owner)
     return item
+
+
+def _set_foreign_item(shared: Any, owner: Effects | None) -> None:
+    if context.in_thread.get():
+        others = tuple(one for one in context.foreign_items.get() if one[0] != id(shared))
+        context.foreign_items.set((*others[-_MAX_FOREIGN_ITEMS:], (id(shared), owner)) if owner else others)
