@@ -60,6 +60,7 @@ const (
 	ActorThreads            Rule = "actor-threads"
 	ThreadCircles           Rule = "thread-circles"
 	EqualCalls              Rule = "equal-calls"
+	CommitStandby           Rule = "commit-standby"
 	SecondInit              Rule = "second-init"
 	CronPeriod              Rule = "cron-period"
 	TenantUserIds           Rule = "tenant-user-ids"
@@ -307,6 +308,11 @@ var table = []Change{
 		Rule: EqualCalls, Scope: Program, Since: "0.6", Option: "`key`",
 		Old: "equal calls from several threads of an actor's method can swap their results in a retry",
 		New: "such calls fail if their results differ",
+	},
+	{
+		Rule: CommitStandby, Scope: Program, Since: "0.6", Option: "",
+		Old: "a task that is started in a transaction of Django is lost if its process dies right after the commit",
+		New: "the start is stored before the commit, which fails if that is impossible",
 	},
 	{
 		Rule: SecondInit, Scope: Program, Since: "0.6", Option: "`yr.is_initialized`",

@@ -29,7 +29,7 @@ def check(node: Node, server: str, tmp_path_factory: pytest.TempPathFactory) -> 
 
     def run(function: str) -> str:
         edition = os.environ.get("YR_EDITION")
-        name = "new" if edition else "old"
+        name = {"": "old", "0.5": "previous"}.get(edition or "", "new")
         if name not in deployed:
             folder = tmp_path_factory.mktemp(name)
             shutil.copytree(Path(__file__).with_name("django_shop"), folder / "shop")
@@ -44,16 +44,32 @@ def check(node: Node, server: str, tmp_path_factory: pytest.TempPathFactory) -> 
 
 
 def test_a_task_starts_at_the_commit(check: Check) -> None:
-    assert "the transaction has committed, but the start of task read has failed" in check("starts")
+    assert "the transaction has committed, but the start of task size has failed" in check("starts")
 
 
 @pytest.mark.long
-@pytest.mark.known_fault("commit-loses-task", raises=pytest.fail.Exception)
 def test_a_task_starts_although_its_process_dies_right_after_the_commit(check: Check) -> None:
-    before = int(check("count_starts"))
-    check("dies_at_the_commit")
-    if int(check("count_starts")) == before:
+    check("dies_after_the_commit")
+
+
+@pytest.mark.long
+def test_a_start_whose_commit_is_unknown_is_a_failed_task(check: Check) -> None:
+    assert check("dies_with_sqlite").count("only a primary server of PostgreSQL can tell") == 5
+
+
+@pytest.mark.long
+@pytest.mark.known_fault("commit-outcome-unknown", raises=pytest.fail.Exception)
+def test_a_task_starts_although_its_process_dies_right_after_a_commit_of_sqlite(check: Check) -> None:
+    if "UnknownCommit" in check("dies_with_sqlite"):
         pytest.fail("the transaction has committed, and its task has not started")
+
+
+@pytest.mark.long
+@pytest.mark.edition("0.5")
+def test_in_edition_0_5_a_start_follows_the_commit_and_says_so(check: Check) -> None:
+    output = check("without_standby")
+    assert "the transaction has committed, but the start of task read has failed" in output
+    assert "rule commit-standby" in output
 
 
 @pytest.mark.edition("")
@@ -67,6 +83,7 @@ def test_without_an_edition_a_task_starts_before_the_commit(check: Check) -> Non
         "replays",
         "lost_actor",
         *(pytest.param(one, marks=pytest.mark.long) for one in ("lost_others", "in_tasks", "in_test_case")),
+        *(pytest.param(one, marks=pytest.mark.long) for one in ("dies_before_the_commit", "is_overtaken_by_standbys")),
     ],
 )
 def test_habits(check: Check, name: str) -> None:

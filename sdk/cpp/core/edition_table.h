@@ -124,6 +124,9 @@ constexpr Rule kThreadCircles{"thread-circles", "0.6",
 constexpr Rule kEqualCalls{"equal-calls", "0.6",
     "equal calls from several threads of an actor's method can swap their results in a retry",
     "such calls fail if their results differ"};
+constexpr Rule kCommitStandby{"commit-standby", "0.6",
+    "a task that is started in a transaction of Django is lost if its process dies right after the commit",
+    "the start is stored before the commit, which fails if that is impossible"};
 constexpr Rule kSecondInit{"second-init", "0.6",
     "a second `yr.init` raises an error",
     "a second `yr.init` with equal options does nothing"};
@@ -175,6 +178,7 @@ constexpr Rule kRules[] = {
     kActorThreads,
     kThreadCircles,
     kEqualCalls,
+    kCommitStandby,
     kSecondInit,
     kCronPeriod,
     kCppMembers,

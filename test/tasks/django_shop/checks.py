@@ -1,21 +1,28 @@
 import contextlib
 import os
 import pickle
+import subprocess
+import sys
 import unittest
-from typing import Any
+from collections.abc import Container
+from typing import Any, Callable
 
 import pytest
 import yr
 from asgiref.sync import async_to_sync
 from django.core.management import call_command
-from django.db import connection, transaction
+from django.db import connection, connections, transaction
 from django.http import HttpResponse
 from django.test import Client, TestCase
 from django.urls import path
+from yr._workloads.tasks.handles import task as task_module
 
 from . import work
 from .models import Order
 from .work import read
+
+APPLICATION = os.environ["YR_APPLICATION"]
+COMMITTED = "the transaction has committed"
 
 
 def prepare() -> None:
@@ -72,7 +79,19 @@ def starts() -> None:
             run.result()
     with transaction.atomic(), refused("DoesNotExist"):
         read.options(on_commit=False).start(Order.objects.create().pk).result()
-    with refused("has committed, but"), transaction.atomic():
+    with refused("was rolled back, because"), transaction.atomic():
+        run = read.options(priority=1000).start(Order.objects.create(cents=9).pk)
+    assert not Order.objects.filter(cents=9).exists()
+    with refused("priority"):
+        run.result()
+    with refused("has committed, but.*standby"), transaction.atomic():
+        work.size.options(key="k" * 10_000).start("")
+    for run in yr.tasks.search(project=APPLICATION, name="size", state="waiting"):
+        yr.tasks.Run(run.id).cancel()
+
+
+def without_standby() -> None:
+    with refused("has committed, but.*start these tasks again"), transaction.atomic():
         run = read.options(priority=1000).start(Order.objects.create(cents=9).pk)
     assert Order.objects.filter(cents=9).exists()
     with refused("priority"):
@@ -150,12 +169,64 @@ def lost_others() -> None:
     work.checks_an_instance.start().result()
 
 
-def dies_at_the_commit() -> None:
-    with transaction.atomic():
-        transaction.on_commit(lambda: os._exit(0))
-        read.start(Order.objects.create(cents=77).pk)
+def new_runs(known: Container[str] = ()) -> list[Any]:
+    return [yr.tasks.Run(one.id) for one in yr.tasks.search(project=APPLICATION) if one.id not in known]
+
+
+def new_results(action: Callable[[], None]) -> list[str]:
+    """Return the sorted results and errors of the runs that an action and its standbys start."""
+    known, results = {run.id for run in new_runs()}, []
+    action()
+    while new := new_runs(known):
+        known.update(run.id for run in new)
+        for run in new:
+            try:
+                results.append(str(run.result()).partition(", and has started")[0])
+            except yr.tasks.Failed as e:
+                results.append(str(e).splitlines()[0])
+    return sorted(results)
+
+
+def die(moment: str, database: str) -> None:
+    """Start tasks in a transaction, and end the process just before or after the commit."""
+    task_module._STANDBY_DELAY = 0
+    if moment == "before":
+        connections[database]._commit = lambda: os._exit(0)
+    with transaction.atomic(using=database):
+        transaction.on_commit(lambda: os._exit(0), using=database)
+        start_in_every_way()
+        work.size.start("x" * 100_000)
+        with transaction.atomic(using=database):
+            start_in_every_way()
+            transaction.set_rollback(True, using=database)
     raise AssertionError("the process has outlived the commit")
 
 
-def count_starts() -> None:
-    print(started())
+def results_after_death(moment: str, database: str = "default") -> list[str]:
+    program = f"import django, yr; django.setup(); yr.init(); import shop.checks as c; c.die({moment!r}, {database!r})"
+    return new_results(lambda: subprocess.run([sys.executable, "-c", program], check=True))
+
+
+def dies_after_the_commit() -> None:
+    assert results_after_death("after") == ["1"] * 5 + ["100000"] + [COMMITTED] * 5
+
+
+def dies_before_the_commit() -> None:
+    assert results_after_death("before") == ["the transaction was rolled back, so nothing has started"] * 5
+
+
+def dies_with_sqlite() -> None:
+    print(*results_after_death("after", "lite"), sep="\n")
+
+
+def is_overtaken_by_standbys() -> None:
+    """The standbys make the starts first, and the process then gets the same runs."""
+    task_module._STANDBY_DELAY, known = 0, {run.id for run in new_runs()}
+
+    def start() -> None:
+        with transaction.atomic():
+            transaction.on_commit(lambda: [run.result() for run in new_runs(known)])
+            runs = start_in_every_way()
+        assert yr.tasks.results(runs) == [1] * 5
+
+    assert new_results(start) == ["1"] * 5 + [COMMITTED] * 4

@@ -71,6 +71,11 @@ async def count_on_shared_loop() -> int:
     return await Order.objects.acount()
 
 
+@yr.task(worker_concurrency=2)
+async def size(data: str) -> int:
+    return len(data)
+
+
 class Counter(actors.Actor[dict]):
     def count(self) -> int:
         return Order.objects.count() + Order.objects.using("other").count()

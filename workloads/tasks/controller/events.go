@@ -52,12 +52,12 @@ func (c *Controller) SendOrStart(ctx context.Context, s Start) ([]tasks.ID, erro
 	}
 	s.Parent, s.Step = "", nil
 	m, withoutEvent := *s.Event, s
-	withoutEvent.Event = nil
+	withoutEvent.Event, withoutEvent.Standby = nil, ""
 	start := encode(withoutEvent)
 	if start == nil || encode(m.Key) == nil {
 		return nil, tasks.Invalid("the key of an event and the texts of a start must be UTF-8")
 	}
-	return call(ctx, c, func() (ids []tasks.ID, err error) {
+	send := func() (ids []tasks.ID, err error) {
 		q := c.Catalog.queues[s.Queue]
 		if q == nil {
 			return nil, tasks.ErrNoVersion
@@ -88,7 +88,8 @@ func (c *Controller) SendOrStart(ctx context.Context, s Start) ([]tasks.ID, erro
 			c.store.write(durable.Write{Key: dedup, Value: encode(ids), TTL: requestTTL})
 		}
 		return ids, err
-	})
+	}
+	return call(ctx, c, func() ([]tasks.ID, error) { return c.replacingStandby(&s, send) })
 }
 
 // holderOfKey returns the invocation that has an idempotency key, or "".

@@ -27,3 +27,6 @@ func (c *Controller) Crash() { c.stop(errDeposed) }
 
 // CombineStored is what any master does while an older one is a member.
 var CombineStored = combineStored
+
+// OpenTotal returns the number of open invocations.
+func (c *Controller) OpenTotal() int64 { return c.openTotal.Load() }

@@ -34,7 +34,8 @@ type Start struct {
 	Resent   bool          `json:"again"`
 	Preview  []string      `json:"shown"` // Inputs in readable form
 	Strict   bool          `json:"strict"`
-	Event    *Message      `json:"event,omitempty"` // see SendOrStart
+	Event    *Message      `json:"event,omitempty"`   // see SendOrStart
+	Standby  tasks.ID      `json:"standby,omitempty"` // see standby.go
 
 	Traceparent string `json:"traceparent"` // the caller's span; defaults to the span of the request
 }
@@ -80,7 +81,9 @@ func (c *Controller) Start(ctx context.Context, s Start) ([]tasks.ID, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	return call(ctx, c, func() ([]tasks.ID, error) { return c.start(s, s.caller(ctx)) })
+	return call(ctx, c, func() ([]tasks.ID, error) {
+		return c.replacingStandby(&s, func() ([]tasks.ID, error) { return c.start(s, s.caller(ctx)) })
+	})
 }
 
 // StartOne is like Start for a single input, and returns the whole invocation.

@@ -46,6 +46,7 @@ class Rule:
     ACTOR_THREADS = "actor-threads"
     THREAD_CIRCLES = "thread-circles"
     EQUAL_CALLS = "equal-calls"
+    COMMIT_STANDBY = "commit-standby"
     SECOND_INIT = "second-init"
     CRON_PERIOD = "cron-period"
     CPP_MEMBERS = "cpp-members"
@@ -238,6 +239,11 @@ CHANGES = {
         "0.6",
         "equal calls from several threads of an actor's method can swap their results in a retry",
         "such calls fail if their results differ",
+    ),
+    Rule.COMMIT_STANDBY: (
+        "0.6",
+        "a task that is started in a transaction of Django is lost if its process dies right after the commit",
+        "the start is stored before the commit, which fails if that is impossible",
     ),
     Rule.SECOND_INIT: (
         "0.6",

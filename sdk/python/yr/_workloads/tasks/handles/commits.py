@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 import sys
 from typing import Any, Callable, NoReturn
 
 from yr._base import django as _django, edition as _edition
-from yr._workloads.tasks.data import errors
+from yr._workloads.tasks.data import client, errors, standby
 from yr._workloads.tasks.handles.run import Run
+
+# Stores a start's standby and returns its ID. The arguments are the database's alias, its server and the transaction.
+StoreStandby = Callable[[str, str, "int | None"], str]
 
 
 def awaited(on_commit: bool | None) -> list[Any]:
@@ -40,12 +44,53 @@ async def in_callers_transaction() -> Callable[..., Any] | None:
     return asgiref.sync_to_async if await asgiref.sync_to_async(_in_transactions)() else None
 
 
-def defer(name: str, connections: list[Any], count: int, start: Callable[[], list[Run[Any]]]) -> list[Run[Any]]:
-    """Call ``start`` once the transactions of all connections have committed. Return the handles of its runs."""
+def needs_standby() -> bool:
+    """Return whether a start that waits for a commit gets a standby."""
+    if client.local:
+        return False
+    if not (has_rule := _edition.has(_edition.Rule.COMMIT_STANDBY)):
+        _edition.notice(_edition.Rule.COMMIT_STANDBY)
+    return has_rule
+
+
+def defer(
+    name: str,
+    connections: list[Any],
+    count: int,
+    start: Callable[[], list[Run[Any]]],
+    store_standby: StoreStandby | None = None,
+) -> list[Run[Any]]:
+    """Call ``start`` once the transactions of all connections have committed. Return the handles of its runs.
+
+    ``store_standby`` is called just before the last of these commits.
+    """
     pending = _PendingStart(name, connections, count, start)
+    pending.store_standby = store_standby
     for connection in connections:
         connection.on_commit(pending.committed)
+        if store_standby and not vars(connection).get("_yr_stores_standbys"):  # Django has no hook before a commit
+            connection.commit = functools.partial(_commit, connection, connection.commit)
+            connection._yr_stores_standbys = True
     return list(pending.runs)
+
+
+def _commit(connection: Any, commit: Callable[[], None]) -> None:
+    """Store the standbys, and commit. Django has already dropped the hooks of savepoints that were rolled back."""
+    if connection.in_atomic_block:
+        return commit()  # which Django refuses
+    owners = (getattr(hook[1], "__self__", None) for hook in connection.run_on_commit)
+    if due := [one for one in owners if isinstance(one, _PendingStart) and one.awaits_standby()]:
+        try:
+            server, transaction = standby.transaction_of(connection)
+            for pending in due:
+                pending.prepare(connection.alias, server, transaction)
+        except BaseException:  # Django rolls back only after errors of the database
+            try:
+                connection.rollback()
+            except Exception:
+                connection.close()
+            raise
+    return commit()
 
 
 class _PendingStart:
@@ -54,6 +99,25 @@ class _PendingStart:
         self.runs: list[Run[Any]] = [_PendingRun(self) for _ in range(count)]
         self._uncommitted = len(connections)
         self._failure = ""
+        self.store_standby: StoreStandby | None = None
+        self._standby = ""  # its ID
+
+    def awaits_standby(self) -> bool:
+        return self.store_standby is not None and self._uncommitted == 1
+
+    def prepare(self, database: str, server: str, transaction: int | None) -> None:
+        """Store the standby."""
+        assert self.store_standby
+        try:
+            self._standby = self.store_standby(database, server, transaction)
+        except (errors.Cancelled, errors.TimedOut):  # of the task that has the transaction
+            raise
+        except Exception as e:
+            self._failure = (
+                f"the transaction on the database {database!r} was rolled back, because the start of task {self.name}"
+                f" could not be stored: {e}"
+            )
+            raise errors.TaskError(getattr(e, "code", errors.RAISED), message=self._failure) from e
 
     def committed(self) -> None:
         self._uncommitted -= 1
@@ -64,9 +128,12 @@ class _PendingStart:
         except (errors.Cancelled, errors.TimedOut):  # of the task that has the transaction
             raise
         except Exception as e:
+            advice = "start these tasks again"
+            if self._standby:
+                advice = f"do not repeat the starts, because standbys such as task {self._standby} will try them again"
             self._failure = (
                 f"the transaction has committed, but the start of task {self.name} has failed: {e}. Django skips the"
-                " transaction's later starts and on_commit functions too; start these tasks again"
+                f" transaction's later starts and on_commit functions too; {advice}"
             )
             logging.getLogger(__name__).error(self._failure)  # the caller may take the exception for a rollback
             raise errors.TaskError(getattr(e, "code", errors.RAISED), message=self._failure) from e
@@ -83,6 +150,11 @@ class _PendingStart:
                 f"task {self.name} starts when the transaction commits, and has no ID or result until then. Use its run"
                 " after the atomic block (in a TestCase, after captureOnCommitCallbacks(execute=True)), name the run"
                 " with options(key=...), or start it at once with options(on_commit=False)"
+            )
+        elif self._standby:
+            text = (
+                f"task {self.name} has not started: its commit or an on_commit function has failed. Its standby, task"
+                f" {self._standby}, starts it if the transaction has committed"
             )
         else:
             text = f"task {self.name} has not started: its transaction was rolled back, or an on_commit function failed"

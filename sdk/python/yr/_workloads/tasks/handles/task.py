@@ -19,6 +19,7 @@ from yr._programs import release as _release
 from yr._workloads import needs as _needs
 from yr._workloads.tasks.data import client, errors, fingerprint, values
 from yr._workloads.tasks.data.journal import SUCCEEDED
+from yr._workloads.tasks.data.standby import Standby
 from yr._workloads.tasks.handles import commits, messages
 from yr._workloads.tasks.handles.origin import Origin, module_of
 from yr._workloads.tasks.handles.run import Run
@@ -46,6 +47,7 @@ else:
     P = getattr(typing, "ParamSpec", TypeVar)("P")  # Python 3.9 has none
 
 _MAX_WORKER_CONCURRENCY = 1000
+_STANDBY_DELAY = 10.0  # seconds in which a process normally commits and makes its start
 _BATCH, _BATCH_BYTES, _BATCH_VALUES = 250, (256 << 10) - values.INLINE, 8
 
 
@@ -176,6 +178,8 @@ class Task(Generic[P, R]):
 
         if connections := commits.awaited(self._options.get("on_commit")):
             encoded()  # the arguments may change before the commit
+            if not is_step and commits.needs_standby():
+                return self._defer(connections, *encoded(), {"event": messages.with_key(message, None)})[0]
             return commits.defer(self._origin.name, connections, 1, send)[0]
         return send()[0]
 
@@ -219,10 +223,44 @@ class Task(Generic[P, R]):
 
     def _start(self, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any) -> list[Run[R]]:
         """Start a batch, now or at the commit."""
-        start = functools.partial(self._start_now, branches.outside_steps(), batch, inputs, args, kwargs)
+        branch = branches.outside_steps()
+        start = functools.partial(self._start_now, branch, batch, inputs, args, kwargs)
         if connections := commits.awaited(self._options.get("on_commit")):
+            if not branch and commits.needs_standby():  # a task's next attempt reaches the start again
+                return self._defer(connections, batch, inputs, {})
             return commits.defer(self._origin.name, connections, len(batch), start)
         return start()
+
+    def _defer(
+        self, connections: list[Any], batch: list[bytes], inputs: values.Inputs, body: dict[str, Any]
+    ) -> list[Run[R]]:
+        """Start a batch at the commit. A standby starts it if this process dies after the commit."""
+        if inputs.plain:
+            text = (
+                f"task {self._origin.name} is no yr.task, so its start cannot depend on a transaction; start it from a"
+                " yr.task, or at once with options(on_commit=False)"
+            )
+            raise YRValueError(errors.INVALID, message=text)
+        self._complete(body, batch, inputs)
+
+        def store_standby(database: str, server: str, transaction: int | None) -> str:
+            own = values.Inputs(plain=False)
+            own.values.update(inputs.values)
+            data = own.of((Standby(body, database, server, transaction),), {})
+            request = {
+                "inputs": [data],
+                "values": list(own.values),
+                "shown": [f"standby for {inputs.shown[0]}"],
+                "priority": body.get("priority", 0),
+                "delay": _STANDBY_DELAY,
+                "request": os.urandom(16).hex(),
+            }
+            id = body["standby"] = self._deliver(request, own)[0].id
+            return id
+
+        return commits.defer(
+            self._origin.name, connections, len(batch), lambda: self._deliver(body, inputs), store_standby
+        )
 
     def _start_now(
         self, branch: branches.Branch | None, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any

@@ -14,6 +14,7 @@ from yr._base import edition as _edition, idempotency as _idempotency
 from yr._workloads.tasks import interpreter
 from yr._workloads.tasks.data import errors, fingerprint, json_arguments, move_check, values
 from yr._workloads.tasks.data.protocol import Update
+from yr._workloads.tasks.data.standby import Standby
 from yr._workloads.tasks.steps import branches, nondeterminism, repeated_writes, sequencer, undo, variables
 from yr._workloads.tasks.steps.attempt import RunningAttempt, progress
 from yr._workloads.tasks.steps.calls import DRY_RUN_PASSED, LONG_JOURNAL, Steps, step_scope, steps_of
@@ -85,6 +86,8 @@ def _begin(attempt: RunningAttempt, function: Callable[..., Any]) -> Any:
     args, kwargs = values.loads(work["input"]) if work["input"] else ((), {})
     if not values.is_pickle(work["input"] or b"") and _edition.has(_edition.Rule.TASK_ARGUMENTS):
         args, kwargs = json_arguments.convert(function, args, kwargs, attempt.warn)
+    if args and type(args[0]) is Standby:
+        return args[0].run(attempt.id)
     nondeterminism.watch(attempt)
     value = function(*args, **kwargs)
     if isinstance(value, types.GeneratorType):

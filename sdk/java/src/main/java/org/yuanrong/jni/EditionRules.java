@@ -40,6 +40,7 @@ public final class EditionRules {
   public static final String ACTOR_THREADS = "actor-threads";
   public static final String THREAD_CIRCLES = "thread-circles";
   public static final String EQUAL_CALLS = "equal-calls";
+  public static final String COMMIT_STANDBY = "commit-standby";
   public static final String SECOND_INIT = "second-init";
   public static final String CRON_PERIOD = "cron-period";
   public static final String CPP_MEMBERS = "cpp-members";
