@@ -59,6 +59,8 @@ const (
 	ChildTenant             Rule = "child-tenant"
 	ActorThreads            Rule = "actor-threads"
 	ThreadCircles           Rule = "thread-circles"
+	EqualCalls              Rule = "equal-calls"
+	CommitStandby           Rule = "commit-standby"
 	SecondInit              Rule = "second-init"
 	CronPeriod              Rule = "cron-period"
 	TenantUserIds           Rule = "tenant-user-ids"
@@ -301,6 +303,16 @@ var table = []Change{
 		Rule: ThreadCircles, Scope: Program, Since: "0.6", Option: "",
 		Old: "a circle of calls through a thread of an actor's method can wait until the method ends",
 		New: "a circle of calls through any thread of a method fails at once",
+	},
+	{
+		Rule: EqualCalls, Scope: Program, Since: "0.6", Option: "`key`",
+		Old: "equal calls from several threads of an actor's method can swap their results in a retry",
+		New: "such calls fail if their results differ",
+	},
+	{
+		Rule: CommitStandby, Scope: Program, Since: "0.6", Option: "",
+		Old: "a task that is started in a transaction of Django is lost if its process dies right after the commit",
+		New: "the start is stored before the commit, which fails if that is impossible",
 	},
 	{
 		Rule: SecondInit, Scope: Program, Since: "0.6", Option: "`yr.is_initialized`",

@@ -45,6 +45,8 @@ class Rule:
     CHILD_TENANT = "child-tenant"
     ACTOR_THREADS = "actor-threads"
     THREAD_CIRCLES = "thread-circles"
+    EQUAL_CALLS = "equal-calls"
+    COMMIT_STANDBY = "commit-standby"
     SECOND_INIT = "second-init"
     CRON_PERIOD = "cron-period"
     CPP_MEMBERS = "cpp-members"
@@ -232,6 +234,16 @@ CHANGES = {
         "0.6",
         "a circle of calls through a thread of an actor's method can wait until the method ends",
         "a circle of calls through any thread of a method fails at once",
+    ),
+    Rule.EQUAL_CALLS: (
+        "0.6",
+        "equal calls from several threads of an actor's method can swap their results in a retry",
+        "such calls fail if their results differ",
+    ),
+    Rule.COMMIT_STANDBY: (
+        "0.6",
+        "a task that is started in a transaction of Django is lost if its process dies right after the commit",
+        "the start is stored before the commit, which fails if that is impossible",
     ),
     Rule.SECOND_INIT: (
         "0.6",

@@ -6,6 +6,7 @@ They get only the context variables of that call. The user's own variables stay 
 from __future__ import annotations
 
 import functools
+import queue
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from multiprocessing.pool import ThreadPool
@@ -14,9 +15,10 @@ from typing import Any, Callable
 from yr._base import context, records as _records
 from yr._workloads.tasks import interpreter
 
-from ._calls import RunningCall, running_call
+from ._calls import Effects, RunningCall, running_call
 
 _SDK_THREADS = ("yr-", "batch of ")  # these serve all calls of the process
+_MAX_FOREIGN_ITEMS = 8  # earlier ones that a thread remembers, since it may never read their queues again
 
 # The methods of ThreadPool, and the positions of their arguments that the pool calls.
 _POOL_METHODS = {
@@ -35,6 +37,10 @@ def install() -> None:
     interpreter.patch(Future, "add_done_callback", _add_done_callback, running_call.get)
     for name in _POOL_METHODS:
         interpreter.patch(ThreadPool, name, functools.partial(_submit_to_thread_pool, name), running_call.get)
+    for cls in queue.Queue, queue.LifoQueue, queue.PriorityQueue:
+        if cls.__module__ == "queue":  # gevent's replacements cannot be patched
+            interpreter.patch(cls, "_put", _put, running_call.get)
+            interpreter.patch(cls, "_get", _get, lambda: True)  # any reader must remove the item's entry
 
 
 def _bind(call: RunningCall, function: Callable[..., Any], is_awaited: bool = False) -> Callable[..., Any]:
@@ -74,3 +80,35 @@ def _submit_to_thread_pool(name: str, call: RunningCall, submit: Any, pool: Any,
         elif kwargs.get(parameter) is not None:
             kwargs[parameter] = _bind(call, kwargs[parameter], is_awaited)
     return submit(pool, *positional, **kwargs)
+
+
+def _put(call: RunningCall, put: Any, shared: Any, item: Any) -> None:
+    """Note whose work an item is. The queue's lock is held, here and in ``_get``."""
+    put(shared, item)
+    foreign = context.foreign_items.get()
+    if (threading.get_ident(), id(shared)) in call.effects.read_queues:
+        _set_foreign_item(shared, None)  # the queue is a pool, as of connections, and the item returns to it
+    elif foreign or not call.effects.is_closed:
+        owner = foreign[-1][1] if foreign else call.effects  # a reply belongs to the method that has asked
+        vars(shared).setdefault("_yr_owners", {}).setdefault(id(item), []).append(owner)
+
+
+def _get(_: bool, get: Any, shared: Any) -> Any:
+    """Have a method's thread belong to no method while its last item from a queue is the work of another."""
+    item, call = get(shared), running_call.get()
+    owner, owners = None, vars(shared).get("_yr_owners")
+    if owners and (of_item := owners.get(id(item))):  # one object can be in the queue several times
+        owner = of_item.pop(-1 if isinstance(shared, queue.LifoQueue) else 0)
+        if not of_item:
+            del owners[id(item)]
+    if call is not None:
+        if not call.effects.is_closed:  # a thread that outlives its method may read any number of queues
+            call.effects.read_queues.add((threading.get_ident(), id(shared)))
+        _set_foreign_item(shared, None if owner is call.effects else owner)
+    return item
+
+
+def _set_foreign_item(shared: Any, owner: Effects | None) -> None:
+    if context.in_thread.get():
+        others = tuple(one for one in context.foreign_items.get() if one[0] != id(shared))
+        context.foreign_items.set((*others[-_MAX_FOREIGN_ITEMS:], (id(shared), owner)) if owner else others)
