@@ -36,7 +36,7 @@
 //
 // Every error has a public code, which errors.Is finds: errors.Is(err, yr.ResourceConfigError).
 // What a function raised is an [Exception]. errors.Is also finds an error that a Go function has returned or
-// wrapped, by its type and text.
+// wrapped; see [RegisterError]. It compares texts only before edition 0.6.
 //
 // # Contexts
 //
