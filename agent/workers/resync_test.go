@@ -67,12 +67,12 @@ func TestARestartedOwnerLearnsThatItsWorkerWasWithdrawn(t *testing.T) {
 		n.Workers.Get(id).Connect(process.Client, nil)
 		n.Workers.Get(id).Stop("others need its room")
 	})
-	withdrawal := n.Link.Take(wire.FromWorker)
+	withdrawal := n.Link.Take(wire.Relay)
 	require.Len(t, withdrawal, 1)
 
 	n.Do(func() {
 		n.Workers.PeerSuspended(owner)
 		n.Workers.Resync(owner, true, false)
 	})
-	require.Equal(t, withdrawal, n.Link.Take(wire.FromWorker))
+	require.Equal(t, withdrawal, n.Link.Take(wire.Relay))
 }
