@@ -3,6 +3,7 @@ package server
 // One time of leading: from taking the registry over to the end of it.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -41,6 +42,8 @@ type reign struct {
 	epoch uint64 // what the registry and the nodes call it
 	life  context.Context
 	end   context.CancelCauseFunc
+
+	firstSlotVersion uint64 // is above the maps of earlier reigns, also if the registry has lost those maps
 
 	mourners *serial.Queue
 	pulse    pulse
@@ -227,6 +230,7 @@ func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 func (s *Server) claim(ctx context.Context, r *reign) (err error) {
 	for range maxClaims {
 		r.epoch, err = s.options.Leader.TakeOver(ctx)
+		r.firstSlotVersion = cmp.Or(s.options.Leader.RestoredSlotVersion(), r.epoch<<cluster.SlotEpochShift)
 		if err != nil || r.epoch > s.seen.Load() {
 			return err
 		}

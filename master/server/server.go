@@ -87,6 +87,7 @@ type Leadership interface {
 // cluster.Leader implements it.
 type Leader interface {
 	TakeOver(ctx context.Context) (epoch uint64, err error)
+	RestoredSlotVersion() uint64
 }
 
 // Nodes is the registry of nodes; cluster.Nodes implements it.

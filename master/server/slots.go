@@ -18,9 +18,6 @@ import (
 )
 
 const (
-	// slotEpoch is where the epoch stands in a map's version: a registry that was
-	// restored makes no version twice.
-	slotEpoch = 12
 	// MaxSlotVersion is the highest version of a map that fits into the versions of keys.
 	MaxSlotVersion = 1<<32 - 1
 	// slotsPatience is how long a node waits for a new map before it asks again.
@@ -105,7 +102,7 @@ func (s *Server) keepSlots(r *reign, inherited storedSlots) {
 		s.table.CloseRound(&closed.Round)
 		s.mu.Unlock()
 		storedFallbacks := planner.Fallbacks
-		next, changed := closed.Plan(&planner, last, r.epoch<<slotEpoch)
+		next, changed := closed.Plan(&planner, last, r.firstSlotVersion)
 		if next.Version > MaxSlotVersion {
 			s.options.Log.Error().Err(errNoSlotVersion).Msg("key slots no longer move or fail over")
 			return
@@ -141,7 +138,7 @@ var errNoSlotVersion = yr.E("assign key slots", yr.ResourceNotEnough,
 	"the cluster has used up the versions of its slot map; move the work to a new cluster")
 
 func (r *reign) hasSlotVersionLeft() bool {
-	return max(r.epoch<<slotEpoch, r.board.Load().version()) < MaxSlotVersion
+	return max(r.firstSlotVersion, r.board.Load().version()) < MaxSlotVersion
 }
 
 // warnOfLostSlots says nothing if no slot survives, as after every restart of the whole cluster.

@@ -85,7 +85,7 @@ func (c *Cluster) Open(ctx context.Context) (err error) {
 		kv = c.member
 	}
 	keys := keyspace{prefix: o.TablePrefix}
-	c.leader = &Leader{kv: kv, keys: keys, node: o.Node}
+	c.leader = &Leader{kv: kv, keys: keys, node: o.Node, now: o.Now}
 	c.names = &Names{kv: kv, keys: keys, leader: c.leader}
 	c.nodes = &Nodes{kv: kv, keys: keys, leader: c.leader, now: o.Now, random: o.Random}
 	c.facts = &Facts{kv: kv, keys: keys, leader: c.leader}

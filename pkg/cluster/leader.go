@@ -22,12 +22,13 @@ type Leader struct {
 	kv   KV
 	keys keyspace
 	node yr.Node
+	now  func() time.Time
 
 	taking sync.Mutex // one TakeOver at a time
 
-	mu       sync.Mutex // protects what follows
-	epoch    uint64
-	revision int64 // of the epoch key when it was written; 0: never led
+	mu       sync.Mutex  // protects what follows
+	record   epochRecord // of the last successful TakeOver
+	revision int64       // of the epoch key when it was written; 0: never led
 }
 
 type epochRecord struct {
@@ -35,6 +36,10 @@ type epochRecord struct {
 	Epoch uint64  `json:"epoch"`
 	Node  yr.Node `json:"node"`
 	Claim string  `json:"claim,omitempty"` // random, of one TakeOver
+
+	// In a restored cluster: the leader's first version of the slot map, and the Unix time to which that version belongs.
+	SlotVersion uint64 `json:"slot_version,omitempty"`
+	SlotTime    int64  `json:"slot_time,omitempty"`
 }
 
 // ErrStale is returned for a write by a node that leads no more.
@@ -53,15 +58,15 @@ func (l *Leader) TakeOver(ctx context.Context) (epoch uint64, err error) {
 	claim := newClaim()
 	for {
 		try, cancel := context.WithTimeout(ctx, takeOverTry)
-		epoch, revision, err := l.takeOver(try, claim)
+		record, revision, err := l.takeOver(try, claim)
 		again := ctx.Err() == nil && (try.Err() != nil || errors.Is(err, ErrElection))
 		cancel()
 		switch {
 		case revision != 0:
 			l.mu.Lock()
-			l.epoch, l.revision = epoch, revision
+			l.record, l.revision = record, revision
 			l.mu.Unlock()
-			return epoch, nil
+			return record.Epoch, nil
 		case err != nil && !again:
 			return 0, err
 		}
@@ -70,28 +75,29 @@ func (l *Leader) TakeOver(ctx context.Context) (epoch uint64, err error) {
 
 // takeOver tries once. Without an error, a revision of 0 means that somebody was
 // faster: become the next.
-func (l *Leader) takeOver(ctx context.Context, claim string) (epoch uint64, revision int64, err error) {
+func (l *Leader) takeOver(ctx context.Context, claim string) (record epochRecord, revision int64, err error) {
 	key := l.keys.leader()
 	entry, ok, err := l.kv.Get(ctx, key)
 	if err != nil {
-		return 0, 0, err
+		return record, 0, err
 	}
 	var last epochRecord
 	if ok {
 		if err := decode(key, entry.Value, &last); err != nil {
-			return 0, 0, err
+			return record, 0, err
 		}
 	}
 	if last.Claim == claim {
-		return last.Epoch, entry.Revision, nil // an attempt that got no answer had arrived
+		return last, entry.Revision, nil // an attempt that got no answer had arrived
 	}
-	next := epochRecord{V: formatVersion, Epoch: last.Epoch + 1, Node: l.node, Claim: claim}
+	next := last.next(l.now())
+	next.Node, next.Claim = l.node, claim
 	value, err := json.Marshal(next)
 	if err != nil {
-		return 0, 0, err
+		return record, 0, err
 	}
 	outcome, err := l.kv.Commit(ctx, []Condition{{Key: key, Revision: entry.Revision}}, []Write{{Key: key, Value: value}})
-	return next.Epoch, outcome.Revision, err
+	return next, outcome.Revision, err
 }
 
 func newClaim() string {
@@ -101,10 +107,16 @@ func newClaim() string {
 }
 
 // Epoch is the epoch of the last successful TakeOver, 0 before it.
-func (l *Leader) Epoch() uint64 {
+func (l *Leader) Epoch() uint64 { return l.lastRecord().Epoch }
+
+// RestoredSlotVersion is the lowest version for the slot maps after the last successful TakeOver. It is 0 in a cluster
+// whose versions derive from the epoch.
+func (l *Leader) RestoredSlotVersion() uint64 { return l.lastRecord().SlotVersion }
+
+func (l *Leader) lastRecord() epochRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epoch
+	return l.record
 }
 
 // Current reads who leads now.

@@ -105,10 +105,6 @@ func readLog(dir string, applied uint64) ([]*raftpb.Entry, error) {
 	return entries, err
 }
 
-// skippedEpochs is how far a new cluster's epoch is ahead of its source's. Versions of keys derive from the epoch, and a directory or
-// bucket may have versions that the source wrote after its backup. Those versions can encode 2^20 epochs.
-const skippedEpochs = 256
-
 // FormerLabel marks a node from before a restore until it registers again. The dashboard does not report it as a loss.
 const FormerLabel = "yr.former"
 
@@ -116,8 +112,7 @@ const FormerLabel = "yr.former"
 // masters, so that none of them is contacted. If a former node had this node's name, identity inherits its cordon. BeginAnew
 // runs before any master leads, and may be repeated.
 func (c *Cluster) BeginAnew(ctx context.Context, id yr.ClusterID, identity string) error {
-	epoch, err := c.leader.TakeOver(ctx)
-	if err != nil {
+	if _, err := c.leader.TakeOver(ctx); err != nil {
 		return err
 	}
 	nodes, err := c.nodes.List(ctx)
@@ -145,7 +140,7 @@ func (c *Cluster) BeginAnew(ctx context.Context, id yr.ClusterID, identity strin
 	}
 	keys := c.leader.keys
 	idValue, _ := json.Marshal(idRecord{V: formatVersion, ID: id})
-	epochValue, _ := json.Marshal(epochRecord{V: formatVersion, Epoch: epoch + skippedEpochs})
+	epochValue, _ := json.Marshal(c.leader.lastRecord().restored(c.options.Now()))
 	_, err = c.leader.Commit(ctx, nil, []Write{
 		{Key: keys.clusterID(), Value: idValue}, {Key: keys.leader(), Value: epochValue}, {Key: keys.masters(), Delete: true},
 	})

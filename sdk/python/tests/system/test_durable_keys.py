@@ -54,7 +54,6 @@ def test_durable_keys_are_limited_by_disk(tmp_path, count):
 
 
 @pytest.mark.long
-@pytest.mark.known_fault("fence-goes-back", raises=pytest.fail.Exception)
 def test_the_fence_of_a_lock_grows_across_a_second_restore_of_one_backup(tmp_path):
     def next_fence(node):
         with client_of(node).lock("report", ttl_second=30, timeout=60) as lock:
@@ -66,9 +65,8 @@ def test_the_fence_of_a_lock_grows_across_a_second_restore_of_one_backup(tmp_pat
     with Node(tmp_path / "first") as first:
         first.yr("restore", tmp_path / "backup")
         first.start("--token", token).stop()
-        earlier = next_fence(first.start())  # the restart has raised the fences by a large step
+        earlier = next_fence(first.start())  # each new leader raises the fences
     with Node(tmp_path / "second") as second:
         second.yr("restore", tmp_path / "backup")
         fence = next_fence(second.start("--token", token))
-    if fence <= earlier:
-        pytest.fail(f"fence {fence} follows {earlier}")
+    assert fence > earlier
