@@ -87,6 +87,8 @@ func (b secondLevel[W]) Save(key []byte, v *keys.Record, done func(error)) {
 	semaphore := b.busy
 	if v.Size > secondlevel.RecordsMost {
 		semaphore = b.bulk
+	} else if keys.IsTombstone(v.Expires) {
+		semaphore = b.deleting
 	}
 	b.workIn(semaphore, func(ctx context.Context) {
 		err := b.put(ctx, k, m, v)
@@ -203,6 +205,9 @@ func (b secondLevel[W]) load(ctx context.Context, k secondlevel.Key, version uin
 		}
 		return reservation.Bytes(), nil
 	})
+	if err == nil && keys.IsTombstone(m.Expires) {
+		err = yr.E("read "+k.String(), yr.ObjectNotFound, "it was deleted")
+	}
 	l.Size, l.Version = m.Size, m.Version
 	if reservation == nil {
 		return l, err

@@ -167,6 +167,13 @@ func (b secondLevel[W]) Find(key []byte, done func(*keys.Record, error)) {
 // MayPageOut implements keys.SecondLevel.
 func (b secondLevel[W]) MayPageOut() bool { return b.d.requirePromises("paging keys out") == nil }
 
+// MayStoreTombstone implements keys.SecondLevel. The grace of saved state would extend a tombstone's expiry, and a node
+// of 0.5.0 could read a tombstone as an empty value.
+func (b secondLevel[W]) MayStoreTombstone(key []byte) bool {
+	require := b.d.opt.RequireRelease
+	return !yr.IsSavedStateKey(string(key)) && (require == nil || require("storing tombstones", "0.6") == nil)
+}
+
 // HasLoadedEnough implements keys.SecondLevel. The rest of the table's share is for replicas and for new keys.
 func (b secondLevel[W]) HasLoadedEnough() bool {
 	return b.d.keyState.table.Live() > b.d.opt.Store.Capacity()/4

@@ -85,6 +85,8 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 	if replacesObject { // old is of the table, which now changes
 		unbound, unboundSecond = old.Object, secondOf(old.Object, old.Value)
 	}
+	n.noteReplaced(slot, key, old)
+	n.flagLateSaves(key, r)
 	if err := n.records.put(slot, key, r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -152,6 +154,7 @@ func sameKeys(a, b []byte) bool {
 
 // rebind gives a key another record, of which the replica and those with a lease are told.
 func (n *Node) rebind(slot yr.Slot, key []byte, r *Record) error {
+	n.flagLateSaves(key, r)
 	if err := n.records.put(slot, key, r); err != nil {
 		return err
 	}

@@ -78,10 +78,15 @@ func (n *Node) continueExpiry(at yr.Slot, key []byte, last savedExpiry, tries in
 	latest := savedExpiry{r.Version, r.Expires}
 	if !ok || r.Flags&saved == 0 || r.Expires == tombstoneExpiry || latest == last || tries == 0 {
 		delete(n.home.unsavedExpiries, string(key))
+		n.then(func() {
+			n.saveEnded(at, key, expirySave)
+			n.replicas.promise.forget()
+		})
 		return
 	}
 	n.secondLevel.Expire(key, r.Version, r.Expires, func(err error) {
 		n.turn()
+		defer n.settle()
 		if err == nil || yr.CodeOf(err) == yr.ObjectNotFound {
 			n.continueExpiry(at, key, latest, saveTries)
 			return

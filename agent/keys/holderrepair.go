@@ -230,6 +230,7 @@ func (n *Node) promote(at yr.Slot, key []byte, old *Record, firstIsAbsent bool) 
 	if firstIsAbsent || n.isDead(first.Tag()) {
 		r.Value = nil
 	}
+	n.noteReplaced(at, key, old)
 	if n.rebind(at, key, &r) != nil {
 		n.repairLater(at)
 		return true

@@ -27,12 +27,14 @@ type homeState struct {
 	rolledBack      map[string]uint64 // keys that were rolled back, and from which version
 	rollbacks       map[string]*rollback
 	deletions       map[string]*deletion
+	lateSaves       map[string]*lateSaves
 	emptied         map[string]uint64 // keys that a rollback has left without a value, and from which version
 }
 
 func (h *homeState) init() {
 	h.rollbacks, h.deletions, h.emptied = make(map[string]*rollback), make(map[string]*deletion), make(map[string]uint64)
 	h.unsavedExpiries, h.rolledBack = make(map[string]bool), make(map[string]uint64)
+	h.lateSaves = make(map[string]*lateSaves)
 	h.timers.init()
 }
 
@@ -292,6 +294,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		return n.move(a, slot, i, said)
 	case askSaved:
 		n.resume(slot, i.Key)
+		n.saveEnded(slot, i.Key, i.Number)
 		return n.markSaved(slot, i, false)
 	case askStat:
 		return n.stat(slot, i, said)

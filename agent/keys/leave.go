@@ -92,6 +92,7 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 		}
 		r.Value, replaced = old.Object[:], yr.ID{}
 	}
+	n.noteReplaced(at, i.Key, &old)
 	if err := n.rebind(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}

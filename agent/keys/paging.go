@@ -26,7 +26,8 @@ func (n *Node) pageOut(at yr.Slot, key []byte, r *Record) yr.Code {
 	s := &n.slots[at]
 	nested, _ := splitExtra(r.Extra)
 	inUse := len(nested) > 0 || len(s.holders[string(key)]) > 0 || s.waits[string(key)] != nil
-	if inUse || n.home.unsavedExpiries[string(key)] || !n.secondLevel.MayPageOut() {
+	isBeingSaved := n.home.unsavedExpiries[string(key)] || n.home.lateSaves[string(key)] != nil
+	if inUse || isBeingSaved || !n.secondLevel.MayPageOut() {
 		return yr.ResourceNotEnough
 	}
 	if err := n.records.pageOut(at, key, r.Expires); err != nil {

@@ -38,6 +38,11 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 		Expires: tombstoneExpiry, Mode: r.Mode, Consistency: r.Consistency, Flags: saved, Object: storedOnly,
 	}
 	expiredThereToo := r.Flags&saved != 0 && r.Expires != 0 && r.Expires <= n.wall
+	n.noteReplaced(slot, key, r)
+	if l := n.home.lateSaves[string(key)]; l != nil && durable && n.secondLevel.MayStoreTombstone(key) {
+		tombstone.Version, expiredThereToo = tombstone.Version+1, false // it must win over every save
+		l.tombstone, n.records.version = tombstone.Version, tombstone.Version
+	}
 	if !durable || expiredThereToo || n.rebind(slot, key, &tombstone) != nil {
 		n.records.table.Delete(slot, key)
 		n.replicas.tell(slot, copyDelete, key, nil)
@@ -54,15 +59,30 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 }
 
 // deleteStored removes a key's versions from the second level, and then the tombstone. The current response waits for that.
+// While a save may end late, it stores the tombstone instead.
 func (n *Node) deleteStored(slot yr.Slot, key []byte, upTo uint64) {
+	l := n.home.lateSaves[string(key)]
+	needsTombstone := l != nil && l.tombstone >= upTo
+	if needsTombstone && l.attempted >= upTo {
+		return
+	}
 	d, key := n.home.deletions[string(key)], bytes.Clone(key)
+	if needsTombstone && d != nil && d.upTo >= l.tombstone { // it is being stored
+		n.replicas.promise.recalls = append(n.replicas.promise.recalls, &d.recall)
+		return
+	}
 	if d == nil {
 		d = &deletion{}
 		n.home.deletions[string(key)] = d
 	}
 	d.upTo, d.running = max(d.upTo, upTo), d.running+1
 	n.replicas.promise.recalls = append(n.replicas.promise.recalls, &d.recall)
-	n.secondLevel.Delete(key, d.upTo, func() { n.deleted(slot, key, d) })
+	done := func() { n.deleted(slot, key, d) }
+	if needsTombstone {
+		n.storeTombstone(slot, key, l, done)
+	} else {
+		n.secondLevel.Delete(key, d.upTo, done)
+	}
 }
 
 func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
@@ -72,8 +92,10 @@ func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
 	}
 	n.turn()
 	delete(n.home.deletions, string(key))
+	l := n.home.lateSaves[string(key)]
 	switch r, ok := n.records.table.Get(slot, key); {
 	case !ok || r.Expires != tombstoneExpiry:
+	case l != nil && l.attempted >= r.Version: // it stays as long as the stored tombstone
 	case r.Version <= d.upTo && n.slots[slot].open && n.mayServe(&n.slots[slot]):
 		n.records.table.Delete(slot, key)
 		n.replicas.confirmLater(slot, key, 0)

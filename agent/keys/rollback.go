@@ -75,7 +75,7 @@ func (n *Node) markRollbackStale(key []byte) {
 func (n *Node) loadRollback(at yr.Slot, key []byte, back *rollback) {
 	back.stale = false
 	n.secondLevel.Find(key, func(stored *Record, err error) {
-		if stored != nil && !n.isWriteThrough(stored.Mode) {
+		if stored != nil && !n.isWriteThrough(stored.Mode) { // a stored tombstone has another mode too
 			stored = nil
 		}
 		n.turn()

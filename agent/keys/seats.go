@@ -472,8 +472,14 @@ func (n *Node) open(at yr.Slot) {
 		if len(r.Extra) > 0 {
 			n.embrace(askHold, key, r.Extra) // the home of a nested key may have forgotten it
 		}
+		if r.Flags&hasLateSaves != 0 && n.secondLevel != nil {
+			if l := n.expectSave(at, key, unknownSave); r.Expires == tombstoneExpiry && n.secondLevel.MayStoreTombstone(key) {
+				l.tombstone = r.Version
+			}
+		}
 		if r.Flags&saved == 0 && r.Object.IsZero() && n.durable(r.Mode) { // who was to save it may be gone
 			own, name := ownRecord(r), bytes.Clone(key)
+			n.expectSave(at, key, unknownSave)
 			n.then(func() {
 				n.asking.countSaving(name, 1)
 				n.asking.saveBack(name, &own, saveTries)

@@ -34,6 +34,8 @@ type SecondLevel interface {
 	Find(key []byte, done func(*Record, error))
 	// MayPageOut reports whether all nodes know that a saved key may have no record in the table.
 	MayPageOut() bool
+	// MayStoreTombstone reports whether all nodes would take a stored tombstone of a key for its deletion.
+	MayStoreTombstone(key []byte) bool
 	// HasLoadedEnough reports whether the table is so large that further keys should begin paged out.
 	HasLoadedEnough() bool
 }
@@ -129,6 +131,7 @@ func (n *Node) SaveAgain(key []byte) {
 func (as *asking) store(key []byte, r *Record, done func(error)) {
 	name := string(key)
 	as.saves[name]++
+	r.Flags &^= hasLateSaves
 	as.secondLevel.Save(key, r, func(err error) {
 		as.turn()
 		as.saves[name]--
@@ -165,7 +168,7 @@ func (as *asking) saveBack(key []byte, r *Record, tries int) {
 			tries = saveTries // the value waits for space without a limit
 		}
 		if err != nil && tries > 1 {
-			as.late.add(as.now+saveAgain, func() { as.saveBack(key, r, tries-1) })
+			as.late.add(as.now+saveAgain, func() { as.repeatSave(key, r, tries-1, err) })
 			return
 		}
 		as.countSaving(key, -1)
@@ -175,6 +178,18 @@ func (as *asking) saveBack(key []byte, r *Record, tries int) {
 			as.secondLevel.GaveUp(key, err)
 		}
 	})
+}
+
+// repeatSave follows a failed attempt. A deleted value that has found no space is given up, because it could be stored
+// before its tombstone, which has found none either.
+func (as *asking) repeatSave(key []byte, r *Record, tries int, failure error) {
+	if yr.CodeOf(failure) != yr.DiskFull || !as.records.isDeletedSince(key, r.Version) {
+		as.saveBack(key, r, tries)
+		return
+	}
+	as.noteRefusal(key, r, nil)
+	as.countSaving(key, -1)
+	as.tellSaved(key, r, false, func(yr.Code) {})
 }
 
 // tellSaved tells the home of a key that the second level has a version. If that is not
@@ -229,6 +244,7 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem, later bool) yr.Code {
 	}
 	r := ownRecord(&old)
 	r.Flags |= saved
+	n.flagLateSaves(key, &r)
 	if err := n.records.put(at, key, &r); err != nil {
 		return yr.OK // it is saved all the same, and is saved again for the next reader
 	}

@@ -11,7 +11,6 @@ import (
 
 	"yr/agent/keys"
 	"yr/pkg/yr"
-	"yr/test/harness/known"
 )
 
 // shelf is a second level whose work is done when the test says so.
@@ -49,8 +48,9 @@ func (s *shelf) Save(key []byte, r *keys.Record, done func(error)) {
 
 func (s *shelf) GaveUp(key []byte, _ error) { s.givenUp = append(s.givenUp, string(key)) }
 
-func (s *shelf) MayPageOut() bool      { return true }
-func (s *shelf) HasLoadedEnough() bool { return s.loadsNone }
+func (s *shelf) MayPageOut() bool              { return true }
+func (s *shelf) MayStoreTombstone([]byte) bool { return true }
+func (s *shelf) HasLoadedEnough() bool         { return s.loadsNone }
 
 func (s *shelf) failure() error {
 	if s.broken {
@@ -297,7 +297,7 @@ func TestADeletedKeyStaysDeletedIfItsNodeDiesDuringALateSave(t *testing.T) {
 	onShelf(t, s).Get(&keys.Get{Keys: list("k")}, func(f []keys.Found) { found = slices.Clone(f) })
 	s.do()
 	require.Len(t, found, 1)
-	known.Fault(t, "deleted-key-returns", func(t require.TestingT) { require.Equal(t, yr.ObjectNotFound, found[0].Code) })
+	require.Equal(t, yr.ObjectNotFound, found[0].Code)
 }
 
 func TestAfterTheLossOfAllMemoryTheSecondLevelHasTheKeys(t *testing.T) {
@@ -421,8 +421,9 @@ func (r *reach) Save(key []byte, v *keys.Record, done func(error)) {
 
 func (r *reach) GaveUp([]byte, error) {}
 
-func (r *reach) MayPageOut() bool      { return true }
-func (r *reach) HasLoadedEnough() bool { return r.m.w.shelf.loadsNone }
+func (r *reach) MayStoreTombstone([]byte) bool { return true }
+func (r *reach) MayPageOut() bool              { return true }
+func (r *reach) HasLoadedEnough() bool         { return r.m.w.shelf.loadsNone }
 
 func (r *reach) Expire(key []byte, version uint64, expires int64, done func(error)) {
 	r.soon(func(s *shelf) { s.Expire(key, version, expires, done) })

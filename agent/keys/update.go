@@ -265,6 +265,7 @@ func (n *Node) saveUpdate(a *asked, at yr.Slot, key, response []byte) {
 			n.replicas.promise.forget()
 			n.resume(at, key)
 		} else if err == nil { // the key may have been deleted, and the receiver may be gone
+			n.expectSave(at, key, unknownSave)
 			n.asking.tellSaved(key, &r, false, func(yr.Code) {})
 		}
 		n.reply(a, 1, wire.AppendKeyItem(nil, &said))

@@ -232,6 +232,9 @@ func (n *Node) handleSaveRequest(item []byte) {
 	case isLarge && n.values != nil && !n.values.Has(r.Object):
 		as.rollBack(i.Key, r.Version, func() {})
 	default:
+		if r.Object.IsZero() { // this node is the home, and the writer may still be saving
+			n.expectSave(yr.SlotOf("", i.Key), i.Key, unknownSave)
+		}
 		as.store(i.Key, &r, func(err error) {
 			if err == nil {
 				as.tellSaved(i.Key, &r, false, func(yr.Code) {})

@@ -60,6 +60,39 @@ func (stalledLevel) Put(ctx context.Context, _ secondlevel.Key, _ secondlevel.Me
 	return ctx.Err()
 }
 
+// lateLevel is a second level that saves values with bytes only when released, and never tells their node.
+type lateLevel struct {
+	secondlevel.Level
+	release chan struct{}
+}
+
+func (l lateLevel) Put(ctx context.Context, k secondlevel.Key, m secondlevel.Meta, value io.ReaderAt) error {
+	if m.Size == 0 {
+		return l.Level.Put(ctx, k, m, value)
+	}
+	<-l.release
+	if err := l.Level.Put(ctx, k, m, value); err != nil {
+		return err
+	}
+	return stalledLevel{}.Put(ctx, k, m, value)
+}
+
+func TestADeletedKeyStaysDeletedInADirectoryAfterALateSave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		level, err := secondlevel.New(secondlevel.Options{Config: config.SecondLevel{Dir: t.TempDir()}, ID: "cluster"})
+		require.NoError(t, err)
+		require.NoError(t, level.Open(t.Context()))
+		t.Cleanup(func() { require.NoError(t, level.Close(t.Context())) })
+		late := lateLevel{level, make(chan struct{})}
+		a := on(t, late)
+		a.setLarge(wire.KeySet{Mode: yr.WriteBack}, "large", mib)
+		a.names(wire.KeyDelete, 0, "large")
+		close(late.release)
+		synctest.Wait()
+		require.Equal(t, yr.ObjectNotFound, on(t, level).read("large").v.Code)
+	})
+}
+
 func TestTheNextDaemonFinishesALargeWriteBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		level, err := secondlevel.New(secondlevel.Options{Config: config.SecondLevel{Dir: t.TempDir()}, ID: "cluster"})

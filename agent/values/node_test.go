@@ -197,6 +197,7 @@ func (s *second) Save(key []byte, r *keys.Record, done func(error)) {
 }
 
 func (s *second) Expire([]byte, uint64, int64, func(error)) {}
+func (s *second) MayStoreTombstone([]byte) bool             { return true }
 func (s *second) MayPageOut() bool                          { return false }
 func (s *second) HasLoadedEnough() bool                     { return false }
 

@@ -8,8 +8,8 @@
 // A version, once written, never changes, and a later one wins whenever both are
 // there. So a home that lost its office while it was writing does no harm: what comes
 // late is older. One thing is not caught: a write that arrives after the deletion of
-// a later version is there again. Nobody reads it unless all memory is lost and Load
-// finds it.
+// a later version is there again. A home that expects such a write therefore puts a
+// tombstone first, and deletes it later (agent/keys/latesaves.go).
 package secondlevel
 
 import (
