@@ -26,6 +26,11 @@ Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 			if err != nil {
 				return err
 			}
+			if !force && !noHandover {
+				if err := cli.CheckKeysCanBeSaved(c.Context(), f, a.out); err != nil {
+					return err
+				}
+			}
 			if !endMachines {
 				cli.WarnOfMachines(c.Context(), f, a.out)
 			} else if err := cli.EndMachines(c.Context(), f, a.out); err != nil {

@@ -167,6 +167,8 @@ func (c *clusterEdition) hasOldDefault(rule edition.Rule) bool {
 		edition.TenantUserIds:
 		_, met := c.met.Load(rule) // these do not concern a cluster without tenants
 		return met && !c.Current().Has(rule)
+	case edition.StopKeepsCache:
+		return c.d.plan.Settings.Spill.Persist && len(c.d.membership.get().Masters) >= 3 && !c.Current().Has(rule)
 	}
 	s := &c.d.plan.Settings
 	if !s.LeavesToEdition(rule) {

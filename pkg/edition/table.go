@@ -62,6 +62,7 @@ const (
 	SecondInit              Rule = "second-init"
 	CronPeriod              Rule = "cron-period"
 	TenantUserIds           Rule = "tenant-user-ids"
+	StopKeepsCache          Rule = "stop-keeps-cache"
 	CppMembers              Rule = "cpp-members"
 	JavaCoercions           Rule = "java-coercions"
 )
@@ -316,6 +317,11 @@ var table = []Change{
 		Rule: TenantUserIds, Scope: Cluster, Since: "0.6", Option: "",
 		Old: "a tenant's user ID can lie in SSSD's range, and passes to the next tenant of its name",
 		New: "a new user ID lies above that range, and was never a removed tenant's",
+	},
+	{
+		Rule: StopKeepsCache, Scope: Cluster, Since: "0.6", Option: "`yr stop --no-handover`",
+		Old: "`yr stop` only warns if it ends the majority of five masters before `spill_persist` can save their keys",
+		New: "such a stop is refused",
 	},
 	{
 		Rule: CppMembers, Scope: Program, Since: "0.6", Option: "`MSGPACK_DEFINE`",

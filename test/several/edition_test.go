@@ -64,7 +64,7 @@ func TestSettingsWinOverTheClustersEdition(t *testing.T) {
 	require.Equal(t, http.StatusOK, statusWithoutToken(a))
 	shown := a.MustYr("edition")
 	require.Regexp(t, `\nThe cluster has edition 0\.5\.\n.*set 0\.6. would change these defaults.*\n\ntenant-disk`, shown)
-	require.Equal(t, 2, strings.Count(shown, "It affects none of the nodes"), "0.6 changes only what concerns tenants")
+	require.Equal(t, 3, strings.Count(shown, "It affects none of the nodes"), "0.6 concerns only tenants and five masters")
 	require.NotContains(t, shown, "(overridden by )")
 }
 

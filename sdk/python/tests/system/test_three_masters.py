@@ -8,6 +8,7 @@ import math
 import os
 import random
 import signal
+import subprocess
 import threading
 import time
 from collections.abc import Iterator
@@ -71,16 +72,38 @@ def test_the_cache_outlives_a_stop_of_all(masters: list[Master]) -> None:
     assert _files.connect(**masters[0].options()).get(keys) == values
 
 
-@pytest.mark.known_fault("five-masters-lose-cache", raises=pytest.fail.Exception)
+def try_to_stop(master: Master) -> subprocess.CompletedProcess[str]:
+    command = [*master.command, "stop", "--log-dir-prefix", master.prefix]
+    result = subprocess.run(command, env=master.env, capture_output=True, text=True, check=False)
+    master.running = result.returncode != 0
+    return result
+
+
 @pytest.mark.parametrize("masters", [5], indirect=True)
 def test_the_cache_outlives_a_stop_of_five_masters(masters: list[Master]) -> None:
-    keys = [f"k{n}" for n in range(300)]
-    assert _files.connect(**masters[0].options()).mset(keys, keys, WriteMode.NONE_L2_CACHE_EVICT) == []
-    for master in masters:
+    keys, values = [f"k{n}" for n in range(300)], [b"%5d" % n * (1 + n % 2 * 8000) for n in range(300)]
+    assert _files.connect(**masters[0].options()).mset(keys, values, WriteMode.NONE_L2_CACHE_EVICT) == []
+    for master in masters[:2]:
+        master.stop()
+    refused = try_to_stop(masters[2])
+    assert refused.returncode != 0 and "`yr drain` all but one of n3, n4" in refused.stderr
+    masters[2].yr("drain", "n3")
+    for master in masters[2:]:
         master.stop()
     start_together(masters[::-1])
-    if missing := _files.connect(**masters[0].options()).exist(keys).count(False):
-        pytest.fail(f"{missing} of {len(keys)} keys are missing")
+    masters[0].yr("uncordon", "n3")
+    assert _files.connect(**masters[0].options()).get(keys) == values
+    for master in masters:
+        master.stop("--no-handover")
+
+
+@pytest.mark.edition("0.5")
+@pytest.mark.parametrize("masters", [5], indirect=True)
+def test_edition_0_5_only_warns_that_five_masters_lose_the_cache(masters: list[Master]) -> None:
+    for master in masters[:2]:
+        master.stop()
+    stopped = try_to_stop(masters[2])
+    assert stopped.returncode == 0 and "spill_persist would not save them" in stopped.stderr
 
 
 class History:
