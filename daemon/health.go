@@ -12,6 +12,7 @@ import (
 	"yr/master"
 	"yr/pkg/certs"
 	"yr/pkg/checksum"
+	"yr/pkg/clustertime"
 	"yr/pkg/yr"
 )
 
@@ -75,6 +76,7 @@ func (d *Daemon) health() yr.Health {
 	h.Findings = append(h.Findings, d.missingMasterFindings()...)
 	h.Findings = append(h.Findings, d.addressFindings()...)
 	h.Findings = append(h.Findings, keyFindings(d.agent.KeyLosses(), time.Now())...)
+	h.Findings = append(h.Findings, lagFindings(d.clock.LastLag(), time.Now())...)
 	h.Findings = append(h.Findings, lostGroupFindings(d.client.Slots())...)
 	h.Findings = append(h.Findings, d.spaceFindings()...)
 	h.Findings = append(h.Findings, d.shareFindings()...)
@@ -110,6 +112,18 @@ func keyFindings(l yr.KeyLosses, now time.Time) (findings []yr.Finding) {
 		})
 	}
 	return findings
+}
+
+func lagFindings(lag *clustertime.Lag, now time.Time) []yr.Finding {
+	if lag == nil || now.Sub(lag.Noticed) >= lossShownFor {
+		return nil
+	}
+	return []yr.Finding{{
+		Check: "keys",
+		Found: fmt.Sprintf("older keys expire %v late, because no running node could tell this master how long it was down "+
+			"(noticed: %s)", lag.By.Round(time.Second), lag.Noticed.Format(time.RFC3339)),
+		Advice: "delete the keys that must end on time, or give them a new time to live; three masters avoid this",
+	}}
 }
 
 // healthMetrics exports the same facts for Prometheus.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/certs"
+	"yr/pkg/clustertime"
 )
 
 func TestHealthAndMetricsTellOfACertificateThatExpires(t *testing.T) {
@@ -40,4 +41,17 @@ func TestHealthAndMetricsTellOfACertificateThatExpires(t *testing.T) {
 
 	d.stopping.Store(true)
 	require.False(t, d.health().Ready)
+}
+
+func TestHealthShowsForADayThatKeysExpireLate(t *testing.T) {
+	var clock clustertime.Clock
+	now := time.Now()
+	clock.Lead(clustertime.Checkpoint{}, now)
+	require.Zero(t, clock.NoteLag(0, now))
+	require.Zero(t, clock.NoteLag(now.Add(time.Second).UnixMicro(), now))
+	require.Empty(t, lagFindings(clock.LastLag(), now))
+
+	clock.NoteLag(now.Add(time.Minute).UnixMicro(), now)
+	require.Contains(t, lagFindings(clock.LastLag(), now)[0].Found, "expire 1m0s late")
+	require.Empty(t, lagFindings(clock.LastLag(), now.Add(lossShownFor)))
 }

@@ -192,7 +192,11 @@ type second struct {
 func (s *second) GaveUp([]byte, error) {}
 
 func (s *second) Save(key []byte, r *keys.Record, done func(error)) {
-	s.values[string(key)] = s.n.value(r.Object)
+	if keys.IsTombstone(r.Expires) {
+		delete(s.values, string(key))
+	} else {
+		s.values[string(key)] = s.n.value(r.Object)
+	}
 	s.n.later = append(s.n.later, func() { done(nil) })
 }
 

@@ -60,7 +60,7 @@ func (s *Server) resumeTime(ctx context.Context, r *reign, nodes []cluster.NodeR
 var errRepeatReading = status.Error(codes.Unavailable, "the new leader needs a second reading of the cluster time")
 
 // awaitFinalTime takes a node's reading, and delays the response until the time can no longer jump ahead, which would
-// end new locks early. A node that reports a later time after that sets its own back.
+// end new locks early. A node that reports a later time after that sets its own back, which the leader reports.
 func (s *Server) awaitFinalTime(ctx context.Context, r *reign, node yr.Node, micros int64) error {
 	s.mu.Lock()
 	now := time.Now()
@@ -72,6 +72,9 @@ func (s *Server) awaitFinalTime(ctx context.Context, r *reign, node yr.Node, mic
 	}
 	if left > 0 {
 		wait(ctx, r.caughtUp, left)
+	} else if lag := s.options.Clock.NoteLag(micros, now); lag > 0 {
+		s.options.Log.Error().Str("node", string(node)).Stringer("by", lag.Round(time.Second)).
+			Msg("the cluster time has fallen behind a node that was cut off, so older keys expire late; see `yr health`")
 	}
 	return ctx.Err()
 }

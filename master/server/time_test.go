@@ -28,13 +28,14 @@ type heartbeat func(micros int64) (int64, error)
 
 // afterReboot runs a test when the only master has just begun to lead again, from a checkpoint that is 20 s old.
 // The test sends the heartbeats of the only other node.
-func afterReboot(t *testing.T, test func(*testing.T, heartbeat)) {
+func afterReboot(t *testing.T, test func(*testing.T, heartbeat, *clustertime.Clock)) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		a := w.join("a")
 		w.net.cable("a", false)
 		defer w.net.cable("a", true)
 		w.kill("m0")
 		w.checkpoints = oldCheckpoint{time.Now().Add(-20 * time.Second)}
+		w.clock = new(clustertime.Clock)
 		w.start("m0")
 		w.election.set("m0")
 		pass(time.Millisecond)
@@ -43,7 +44,7 @@ func afterReboot(t *testing.T, test func(*testing.T, heartbeat)) {
 			request := &masterpb.ReportRequest{Node: "a", Incarnation: a.Incarnation(), TimeUs: micros}
 			answer, err := leader.Report(t.Context(), request)
 			return answer.GetTimeUs(), err
-		})
+		}, w.clock)
 	})
 }
 
@@ -54,7 +55,7 @@ func TestARebootedLeaderTakesTheTimeOfANodeThatHasKeptRunning(t *testing.T) {
 		"the node replaces a dead connection": {3500 * time.Millisecond, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			afterReboot(t, func(t *testing.T, report heartbeat) {
+			afterReboot(t, func(t *testing.T, report heartbeat, clock *clustertime.Clock) {
 				pass(row.silent)
 				_, err := report(time.Now().Add(-row.waited).UnixMicro())
 				require.Equal(t, codes.Unavailable, status.Code(err), "the node repeats such a request")
@@ -62,28 +63,31 @@ func TestARebootedLeaderTakesTheTimeOfANodeThatHasKeptRunning(t *testing.T) {
 				leaders, err := report(began)
 				require.NoError(t, err)
 				require.Equal(t, began, leaders)
+				require.Nil(t, clock.LastLag())
 			})
 		})
 	}
 }
 
 func TestARebootedLeaderDoesNotWaitWhenNoMemberKnowsTheTime(t *testing.T) {
-	afterReboot(t, func(t *testing.T, report heartbeat) {
+	afterReboot(t, func(t *testing.T, report heartbeat, clock *clustertime.Clock) {
 		began := time.Now()
 		_, err := report(0)
 		require.NoError(t, err)
 		require.Zero(t, time.Since(began))
+		require.Nil(t, clock.LastLag())
 	})
 }
 
 func TestTheTimeDoesNotGoBackForANodeThatWasCutOffDuringAReboot(t *testing.T) {
 	var own, leaders int64
-	afterReboot(t, func(t *testing.T, report heartbeat) {
+	afterReboot(t, func(t *testing.T, report heartbeat, clock *clustertime.Clock) {
 		pass(4500 * time.Millisecond)
 		own = time.Now().UnixMicro()
 		var err error
 		leaders, err = report(own)
 		require.NoError(t, err)
+		require.InDelta(t, 20, clock.LastLag().By.Seconds(), 0.1, "the leader's health reports it")
 	})
 	known.Fault(t, "cut-off-node-expires-late", func(t require.TestingT) { require.GreaterOrEqual(t, leaders, own) })
 }

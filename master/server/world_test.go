@@ -25,6 +25,7 @@ import (
 	"yr/master/server"
 	"yr/pkg/cluster"
 	"yr/pkg/cluster/inprocess"
+	"yr/pkg/clustertime"
 	"yr/pkg/yr"
 )
 
@@ -259,6 +260,7 @@ type world struct {
 	afterCommit atomic.Pointer[func()]
 	election    *election
 	checkpoints server.Checkpoints // for the masters that start from now on; may be nil
+	clock       *clustertime.Clock // the same
 	masters     map[string]*masterNode
 	names       []string
 	dead        []string // what OnDead was told
@@ -319,7 +321,7 @@ func (w *world) start(name string) {
 			defer w.deadMu.Unlock()
 			w.dead = append(w.dead, fmt.Sprintf("%s %d", dead.ID, dead.Incarnation))
 		},
-		Probe: w.probe, Checkpoints: w.checkpoints,
+		Probe: w.probe, Checkpoints: w.checkpoints, Clock: w.clock,
 		Random: rand.New(rand.NewPCG(1, 2)),
 	})
 	m.server.Attach(m.grpc)

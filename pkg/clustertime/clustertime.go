@@ -20,7 +20,14 @@ type Clock struct {
 	Uptime    func() Uptime    // nil: it is unknown
 	Suspended suspend.Counter  // nil: the machine is never suspended
 
-	base atomic.Pointer[reading] // nil while no leader has told the time
+	base    atomic.Pointer[reading] // nil while no leader has told the time
+	lastLag atomic.Pointer[Lag]
+}
+
+// Lag says that a leader has met a node with a later time when its own could no longer jump ahead.
+type Lag struct {
+	By      time.Duration // keys from before the leader's start live that much longer
+	Noticed time.Time     // a result of time.Now
 }
 
 // reading is the cluster time at one moment of this process.
@@ -124,6 +131,22 @@ func (c *Clock) CatchUp(micros int64, now time.Time) bool {
 	}
 	return ahead > agreement
 }
+
+// leastLag is above the drift of a node that was cut off for an hour.
+const leastLag = 2 * time.Second
+
+// NoteLag is CatchUp for a leader whose time is final. It returns the lag that a node's reading shows, or 0.
+func (c *Clock) NoteLag(micros int64, now time.Time) time.Duration {
+	ahead := time.UnixMicro(micros).Sub(c.At(now))
+	if ahead < leastLag {
+		return 0
+	}
+	c.lastLag.Store(&Lag{By: ahead, Noticed: now})
+	return ahead
+}
+
+// LastLag returns the latest lag that NoteLag has found, or nil.
+func (c *Clock) LastLag() *Lag { return c.lastLag.Load() }
 
 // Checkpoint returns what a leader stores.
 func (c *Clock) Checkpoint(now time.Time) Checkpoint { return Checkpoint{c.Micros(now), c.uptime()} }
