@@ -1,6 +1,7 @@
 package keys_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 // holdSave takes the only piece of work from the shelf.
@@ -150,4 +152,52 @@ func TestTheNextHomeKeepsALateSaveFromUndoingADeletion(t *testing.T) {
 			require.Equal(t, yr.ObjectNotFound, code)
 		})
 	}
+}
+
+// Saves end in any order while the nodes have faults. The second level must end with what the homes have.
+func TestWriteBacksAndDeletionsLeaveTheSecondLevelCurrent(t *testing.T) {
+	seeds.Run(t, 2, func(t *testing.T, seed uint64) {
+		w := newWorld(seed, 0)
+		w.shelf = newShelf()
+		for i := range 4 {
+			w.add(fmt.Sprint("n", i))
+		}
+		hasFaults := seed%2 == 0
+		for round := range 3 {
+			require.True(t, w.until(3*time.Minute, w.settled))
+			for step := range 200 {
+				m, key := w.alive()[w.rand.IntN(len(w.alive()))], fmt.Append(nil, "k", w.rand.IntN(16))
+				w.shelf.slow = time.Duration(w.rand.IntN(2)*w.rand.IntN(3000)) * time.Millisecond
+				m.act(m.life, func() {
+					if w.rand.IntN(3) == 0 {
+						m.Names(&keys.Names{What: keys.Delete, Keys: [][]byte{key}}, func([]keys.Outcome, error) {})
+						return
+					}
+					writes := []keys.Write{{Key: key, Binding: keys.Binding{Value: fmt.Append(nil, round, step)}}}
+					m.Set(&keys.Set{Mode: yr.WriteBack, Writes: writes}, func([]keys.Outcome, error) {})
+				})
+				if hasFaults && step == 150 {
+					w.trouble()
+				}
+				w.run(time.Duration(w.rand.IntN(20)) * time.Millisecond)
+			}
+		}
+		require.True(t, w.until(3*time.Minute, w.settled))
+		w.run(2 * patience)
+		for i := range 16 {
+			key := fmt.Sprint("k", i)
+			stored, isStored := w.shelf.kept[key]
+			if code, _ := w.codeOfRead(w.homeOf(key), key); code == yr.ObjectNotFound {
+				require.True(t, !isStored || hasFaults && keys.IsTombstone(stored.Expires), "%s has %+v", key, stored)
+				continue
+			}
+			const saved = 1 << 2
+			r, _ := w.homeOf(key).table.Get(yr.SlotOf("", []byte(key)), []byte(key))
+			if lostItsWriter := hasFaults && r.Flags&saved == 0; lostItsWriter {
+				require.LessOrEqual(t, stored.Version, r.Version, key)
+			} else {
+				require.Equal(t, r.Version, stored.Version, key)
+			}
+		}
+	})
 }
