@@ -192,11 +192,16 @@ type second struct {
 func (s *second) GaveUp([]byte, error) {}
 
 func (s *second) Save(key []byte, r *keys.Record, done func(error)) {
-	s.values[string(key)] = s.n.value(r.Object)
+	if keys.IsTombstone(r.Expires) {
+		delete(s.values, string(key))
+	} else {
+		s.values[string(key)] = s.n.value(r.Object)
+	}
 	s.n.later = append(s.n.later, func() { done(nil) })
 }
 
 func (s *second) Expire([]byte, uint64, int64, func(error)) {}
+func (s *second) MayStoreTombstone([]byte) bool             { return true }
 func (s *second) MayPageOut() bool                          { return false }
 func (s *second) HasLoadedEnough() bool                     { return false }
 
