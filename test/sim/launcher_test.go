@@ -93,6 +93,7 @@ func (l *launcher) Kill(id yr.ID) {
 	go func() {
 		if w := l.find(id); w != nil && l.daemon.awaitRunning() == nil {
 			w.end()
+			w.setPaused(false) // or the daemon would not see the end of the connection
 		}
 	}()
 }
