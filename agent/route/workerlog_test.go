@@ -108,7 +108,7 @@ func TestAnIdleWorkerThatEndsUnnoticedBeforeItsOwnersCrashLeavesNoCallInDoubt(t 
 func TestNoCallIsInDoubtAfterItsHomesCrashWhileWorkersComeAndGo(t *testing.T) {
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { crashAmidCompetition(t, rand.New(rand.NewPCG(seed, 0))) }) //nolint:gosec // seeded
+			synctest.Test(t, func(t *testing.T) { crashAmidCompetition(t, rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}
 }
