@@ -1,7 +1,7 @@
 """Builds the static yr binary and the C++ SDK and puts them into the wheel, so that `pip install` brings them along.
 
 The C++ SDK is left out where it cannot be built. YR_WHEEL_CPP=yes makes that an error; YR_WHEEL_CPP=no does not try.
-The jars come with it if they were built in this checkout, or with YR_WHEEL_JAVA=yes.
+The jars come with it if they were built in this checkout, or with YR_WHEEL_JAVA=yes; YR_WHEEL_JAVA=no leaves them out.
 YR_PLATFORM cross-builds for one of CROSS_PLATFORMS. A wheel for macOS has only the client and the Python SDK.
 """
 
@@ -61,8 +61,7 @@ class CarryBinary(BuildHookInterface):
             systems = ["macosx_12_0"]  # the oldest that Go supports
         elif build_cpp(root, made / "cpp"):
             build_data["force_include"][str(made / "cpp")] = "yr/cpp"
-            if (root / "build" / "java" / "pom.xml").exists() or os.environ.get("YR_WHEEL_JAVA") == "yes":
-                subprocess.run([root / "scripts" / "java.sh", "copy", made / "java"], check=True)
+            if build_java(root, made / "java"):
                 build_data["shared_data"][str(made / "java")] = "lib/yr/java"
             systems = ["manylinux_2_31" if cross else native_system(root)]  # the cross compiler is Debian 11's
         platforms = ".".join(f"{name}_{machine}" for name in systems)
@@ -80,6 +79,15 @@ class CarryBinary(BuildHookInterface):
         include[str(root / "VERSION")] = "yr/datasystem/VERSION"
         for file in sorted((root / "configs" / "datasystem").glob("*.json")):
             include[str(file)] = f"yr/datasystem/{file.name}"
+
+
+def announce(message: str) -> None:
+    """Writes a line to the terminal, because pip hides a build's output without -v. Without a terminal, uses stderr."""
+    try:
+        with open("/dev/tty", "w") as terminal:
+            print(f"\nyr: {message}", file=terminal)  # pip has left the cursor at the end of its own line
+    except OSError:
+        print(f"yr: {message}", file=sys.stderr, flush=True)
 
 
 def target_platform(cross: str) -> tuple[str, str]:
@@ -104,14 +112,27 @@ def build_cpp(root: Path, target: Path) -> bool:
     wanted = os.environ.get("YR_WHEEL_CPP", "")
     if wanted == "no":
         return False
+    announce("building the C++ SDK. To leave it out, set YR_WHEEL_CPP=no.")
     shutil.rmtree(target, ignore_errors=True)
     if not subprocess.run([root / "scripts" / "cpp.sh", "install", target], check=False).returncode:
         return True
     failure = "the C++ SDK could not be built; it needs g++, cmake, libmsgpack-cxx-dev and nlohmann-json3-dev"
     if wanted == "yes":
         sys.exit(failure)
-    print(f"{failure}. The wheel is without it.", file=sys.stderr)
+    announce(f"{failure}. Continuing without it.")
     return False
+
+
+def build_java(root: Path, target: Path) -> bool:
+    """Builds the Java SDK into ``target``; false if the wheel is to be without it."""
+    wanted = os.environ.get("YR_WHEEL_JAVA", "")
+    if wanted == "no":
+        return False
+    if wanted != "yes" and not (root / "build" / "java" / "pom.xml").exists():
+        return False
+    announce("building the Java SDK. To leave it out, set YR_WHEEL_JAVA=no.")
+    subprocess.run([root / "scripts" / "java.sh", "copy", target], check=True)
+    return True
 
 
 def build(root: Path) -> None:
@@ -124,5 +145,6 @@ def build(root: Path) -> None:
     able = subprocess.run(["go", "list", "-m"], cwd=root, capture_output=True, text=True, check=False)
     if able.returncode:
         sys.exit(f"{needed}, and `go` says: {' '.join(able.stderr.split())}")
+    announce("building the yr binary with Go, which takes some minutes the first time.")
     if subprocess.run([root / "scripts" / "build.sh"], check=False).returncode:
         sys.exit("yr could not be built; the lines above say why")
