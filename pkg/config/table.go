@@ -15,7 +15,7 @@ var settingsTable string
 // Entry describes a setting that is accepted.
 type Entry struct {
 	Key    string // dotted; * matches one name, or at the end all remaining names
-	Effect string // "yes", "dscli", "warns" or "none", as settings.md defines them
+	Effect string // "yes", "dscli", "warns" or "none", in the order of the sections of settings.md
 	Group  string // the group in which the cluster stores the setting; empty if it belongs to each node
 	Unless string // for "warns": the value that causes no warning; by default, any value that means off
 	Text   string // what the setting does, or does in openYuanrong

@@ -20,8 +20,14 @@ import (
 //go:embed cli.md.head
 var commandsHead string
 
-// commonOptions are described once, as `yr nodes` has them.
-var commonOptions = []string{"address", "token", "token-file", "log-dir-prefix", "file", "output", "config", "verbose"}
+// The common options are described once, as `yr nodes` has them.
+var (
+	usualOptions  = []string{"address", "token", "token-file", "log-dir-prefix", "file", "output"} // of most commands
+	globalOptions = []string{"config", "verbose"}                                                  // of all commands
+)
+
+// minSharers is the number of commands or settings from which a text that they share is stated once for all of them.
+const minSharers = 3
 
 var codeOrMarkup = regexp.MustCompile("`[^`]*`|[*<\\[]")
 
@@ -31,18 +37,20 @@ func commandsPage() string {
 	if err != nil {
 		panic(err)
 	}
-	common := make([]*pflag.Flag, len(commonOptions))
-	for i, name := range commonOptions {
-		common[i] = nodes.Flag(name)
+	var common []*pflag.Flag
+	var rows []string
+	for _, name := range slices.Concat(usualOptions, globalOptions) {
+		common = append(common, nodes.Flag(name))
+		rows = append(rows, optionRow(nodes.Flag(name)))
 	}
 	var page strings.Builder
 	page.WriteString(commandsHead)
-	writeOptions(&page, common)
+	writeOptions(&page, rows)
 	for _, group := range slices.Concat(root.Groups(), []*cobra.Group{{Title: "Other commands"}}) {
 		fmt.Fprintf(&page, "\n## %s\n", strings.TrimSuffix(group.Title, ":"))
-		for _, command := range root.Commands() {
+		for _, command := range subcommands(root) {
 			if command.GroupID == group.ID {
-				writeCommand(&page, command, "###", common)
+				writeCommand(&page, command, "###", common, nil)
 			}
 		}
 	}
@@ -50,22 +58,8 @@ func commandsPage() string {
 }
 
 // writeCommand writes the section of a command, and then those of its subcommands.
-func writeCommand(page *strings.Builder, command *cobra.Command, heading string, common []*pflag.Flag) {
-	if !command.IsAvailableCommand() {
-		return
-	}
-	var own []*pflag.Flag
-	var shared []string
-	command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		same := func(other *pflag.Flag) bool { return other.Name == flag.Name && other.Usage == flag.Usage }
-		switch {
-		case flag.Hidden:
-		case slices.ContainsFunc(common, same):
-			shared = append(shared, "`"+optionNames(flag)+"`")
-		default:
-			own = append(own, flag)
-		}
-	})
+// It leaves out the rows of options that the parent's section has described.
+func writeCommand(page *strings.Builder, command *cobra.Command, heading string, common []*pflag.Flag, described []string) {
 	fmt.Fprintf(page, "\n%s %s\n\n`%s`\n\n", heading, command.CommandPath(), command.UseLine())
 	description := cmp.Or(command.Long, command.Short+".")
 	if strings.Contains(description, "\n  ") { // laid out in columns
@@ -76,34 +70,111 @@ func writeCommand(page *strings.Builder, command *cobra.Command, heading string,
 	if command.Example != "" {
 		fmt.Fprintf(page, "\n```text%s\n```\n", strings.ReplaceAll("\n"+command.Example, "\n  ", "\n"))
 	}
-	writeOptions(page, own)
-	if len(shared) > 0 {
-		fmt.Fprintf(page, "\nCommon options: %s.\n", strings.Join(shared, ", "))
+	own, taken := splitOptions(command, common)
+	writeOptions(page, without(own, described))
+	onlyGroups := command.HasAvailableSubCommands() && len(taken) == 0
+	if !onlyGroups {
+		writeCommonOptions(page, taken)
 	}
-	for _, subcommand := range command.Commands() {
-		writeCommand(page, subcommand, heading+"#", common)
+	shared := writeSharedOptions(page, command, common)
+	for _, subcommand := range subcommands(command) {
+		writeCommand(page, subcommand, heading+"#", common, shared)
 	}
 }
 
-func writeOptions(page *strings.Builder, flags []*pflag.Flag) {
-	if len(flags) == 0 {
-		return
-	}
-	page.WriteString("\n| option | meaning |\n|---|---|\n")
-	for _, flag := range flags {
-		value, meaning := pflag.UnquoteUsage(flag)
-		byDefault := flag.DefValue
-		// The directory of sessions depends on the user and on the nodes that run, and the page must not.
-		meaning = strings.ReplaceAll(meaning, discovery.NumberedPrefix(), discovery.SharedPrefix)
-		if flag.Name == "log-dir-prefix" && byDefault != "" {
-			byDefault = discovery.SharedPrefix
+func subcommands(command *cobra.Command) []*cobra.Command {
+	var available []*cobra.Command
+	for _, subcommand := range command.Commands() {
+		if subcommand.IsAvailableCommand() {
+			available = append(available, subcommand)
 		}
-		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, byDefault) {
-			meaning += " (default `" + byDefault + "`)"
-		}
-		meaning = strings.NewReplacer("|", `\|`, "\n", " ").Replace(escapeMarkdown(meaning))
-		fmt.Fprintf(page, "| `%s` | %s |\n", strings.TrimSpace(optionNames(flag)+" "+value), meaning)
 	}
+	return available
+}
+
+// splitOptions returns the table rows of a command's own options, and the names of the common options that it takes.
+func splitOptions(command *cobra.Command, common []*pflag.Flag) (own, taken []string) {
+	command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		same := func(other *pflag.Flag) bool { return other.Name == flag.Name && other.Usage == flag.Usage }
+		switch {
+		case flag.Hidden:
+		case slices.ContainsFunc(common, same):
+			taken = append(taken, flag.Name)
+		default:
+			own = append(own, optionRow(flag))
+		}
+	})
+	return own, taken
+}
+
+// writeCommonOptions says which of the usual options a command takes, unless it takes all of them.
+func writeCommonOptions(page *strings.Builder, taken []string) {
+	missing := without(usualOptions, taken)
+	switch {
+	case len(missing) == 0:
+	case len(taken) == 0:
+		page.WriteString("\nCommon options: none.\n")
+	case len(missing) < len(taken):
+		fmt.Fprintf(page, "\nCommon options: all but `--%s`.\n", strings.Join(missing, "`, `--"))
+	default:
+		fmt.Fprintf(page, "\nCommon options: only `--%s`.\n", strings.Join(taken, "`, `--"))
+	}
+}
+
+// writeSharedOptions describes the options that several subcommands have in the same form, and returns their rows.
+func writeSharedOptions(page *strings.Builder, command *cobra.Command, common []*pflag.Flag) []string {
+	var names, shared []string
+	takers := map[string][]string{} // the names of the subcommands, by an option's row
+	for _, subcommand := range subcommands(command) {
+		names = append(names, subcommand.Name())
+		own, _ := splitOptions(subcommand, common)
+		for _, row := range own {
+			takers[row] = append(takers[row], subcommand.Name())
+			if len(takers[row]) == minSharers {
+				shared = append(shared, row)
+			}
+		}
+	}
+	if len(shared) > 0 {
+		page.WriteString("\n| option | meaning | subcommands |\n|---|---|---|\n")
+	}
+	for _, row := range shared {
+		others := without(names, takers[row])
+		switch {
+		case len(others) == 0:
+			fmt.Fprintf(page, "%s all |\n", row)
+		case len(others) < len(takers[row]):
+			fmt.Fprintf(page, "%s all but %s |\n", row, codeSpans(others))
+		default:
+			fmt.Fprintf(page, "%s %s |\n", row, codeSpans(takers[row]))
+		}
+	}
+	return shared
+}
+
+func without(all, unwanted []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(item string) bool { return slices.Contains(unwanted, item) })
+}
+
+func writeOptions(page *strings.Builder, rows []string) {
+	if len(rows) > 0 {
+		fmt.Fprintf(page, "\n| option | meaning |\n|---|---|\n%s\n", strings.Join(rows, "\n"))
+	}
+}
+
+func optionRow(flag *pflag.Flag) string {
+	value, meaning := pflag.UnquoteUsage(flag)
+	byDefault := flag.DefValue
+	// The directory of sessions depends on the user and on the nodes that run, and the page must not.
+	meaning = strings.ReplaceAll(meaning, discovery.NumberedPrefix(), discovery.SharedPrefix)
+	if flag.Name == "log-dir-prefix" && byDefault != "" {
+		byDefault = discovery.SharedPrefix
+	}
+	if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, byDefault) {
+		meaning += " (default `" + byDefault + "`)"
+	}
+	meaning = strings.NewReplacer("|", `\|`, "\n", " ").Replace(escapeMarkdown(meaning))
+	return fmt.Sprintf("| `%s` | %s |", strings.TrimSpace(optionNames(flag)+" "+value), meaning)
 }
 
 func optionNames(flag *pflag.Flag) string {

@@ -18,16 +18,31 @@ func routeTables() string {
 	var text strings.Builder
 	for _, group := range gateway.RouteGroups() {
 		fmt.Fprintf(&text, "\n### %s\n\n| route | query | roles | what it does |\n|---|---|---|---|\n", group.Title)
-		for _, route := range group.Routes {
-			roles := strings.Join(route.Roles, ", ")
-			if route.Open {
-				roles = "no token"
+		var patterns []string // of the present row, which neighbors with the same description share
+		for i, route := range group.Routes {
+			patterns = append(patterns, route.Patterns...)
+			if i+1 < len(group.Routes) && describeRoute(group.Routes[i+1]) == describeRoute(route) {
+				continue
 			}
-			summary := pageReference.ReplaceAllString(route.Summary, "[$1.md]($1.md)")
-			fmt.Fprintf(&text, "| %s | %s | %s | %s |\n", codeSpans(route.Patterns), codeSpans(route.Query), roles, summary)
+			fmt.Fprintf(&text, "| %s | %s |\n", codeSpans(patterns), describeRoute(route))
+			patterns = nil
 		}
 	}
 	return text.String()
+}
+
+// describeRoute returns the cells of a route's row after its patterns.
+func describeRoute(route gateway.RouteRow) string {
+	// The page says once that an administrator may use every route.
+	roles := strings.Join(without(route.Roles, []string{"admin"}), ", ")
+	switch {
+	case route.Open:
+		roles = "no token"
+	case roles == "":
+		roles = "admin"
+	}
+	summary := pageReference.ReplaceAllString(route.Summary, "[$1.md]($1.md)")
+	return fmt.Sprintf("%s | %s | %s", codeSpans(route.Query), roles, summary)
 }
 
 func codeSpans(words []string) string {
