@@ -60,7 +60,11 @@ func commandsPage() string {
 // writeCommand writes the section of a command, and then those of its subcommands.
 // It leaves out the rows of options that the parent's section has described.
 func writeCommand(page *strings.Builder, command *cobra.Command, heading string, common []*pflag.Flag, described []string) {
-	fmt.Fprintf(page, "\n%s %s\n\n`%s`\n\n", heading, command.CommandPath(), command.UseLine())
+	fmt.Fprintf(page, "\n%s %s\n\n", heading, command.CommandPath())
+	usage := strings.TrimSuffix(command.UseLine(), " [flags]")
+	if usage != command.CommandPath() { // otherwise it would only repeat the heading
+		fmt.Fprintf(page, "`%s`\n\n", usage)
+	}
 	description := cmp.Or(command.Long, command.Short+".")
 	if strings.Contains(description, "\n  ") { // laid out in columns
 		fmt.Fprintf(page, "```text\n%s\n```\n", description)
