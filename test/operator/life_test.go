@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/test/harness"
 	"yr/test/harness/lab"
@@ -209,7 +210,10 @@ func (l *life) checkStore(name, store string) {
 func (l *life) checkDoctor(m *machine) {
 	want := []string{"alerts"} // nothing reads the metrics
 	if !l.hasTLS {
-		want = append(want, "tls", "upgrades")
+		want = append(want, "tls")
+	}
+	if !l.hasTLS || l.edition != edition.Newest {
+		want = append(want, "upgrades") // the edition's rule for TLS is pending, or a newer edition has safer defaults
 	}
 	if l.edition == "" {
 		want = append(want, "tokens") // requests from a node's own machine need none
