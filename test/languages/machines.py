@@ -57,6 +57,15 @@ class Machines(contextlib.ExitStack):
         patch(self.root / "stale" / name, b"build-new", b"build-old")
         return self.root / "home" / name
 
+    def log_tails(self):
+        """Returns the last lines that each node has logged about its workers and peers, for a failed assertion."""
+        return "\n".join(
+            f"{place}: {line}"
+            for place, node in self.nodes.items()
+            for log in node.prefix.glob("2*/logs/*-function_proxy.log")
+            for line in log.read_text().splitlines()[-6:]
+        )
+
     def from_afar(self):
         """Returns the variables of a program that connects over TCP, to a node without its files."""
         return {"YR_SERVER_ADDRESS": f"http://{self.nodes['bare'].address}", "YR_TOKEN": self.nodes["home"].token}

@@ -113,7 +113,7 @@ def test_no_call_is_lost_or_repeated_through_pauses_and_crashes(machines, progra
                 expect(programs, "", "next")
             expect(programs, "", "wrap", "inner")
         results = [number for call in range(CALLS) for number in (2 * call, turn * CALLS + call + 1)]
-        expect(programs, numbers(results), "collect")
+        assert ask_all(programs, "collect") == dict.fromkeys(programs, numbers(results)), machines.log_tails()
         expect(programs, "inner", "unwrap")
         for name in map("-".join, programs):
             assert sorted(map(int, (tmp_path / f"{turn}-{name}").read_text().split())) == results[::2], name
