@@ -78,6 +78,15 @@ def test_a_target_needs_what_the_gate_keeps_make_from_building(steps):
             assert wanted <= set(steps[target].needs), target
 
 
+def test_the_long_tests_of_all_folders_can_be_collected_together(steps):
+    """Other steps collect one folder each, and miss helper modules of two folders that have the same name."""
+    [command] = steps["python-long"].commands
+    collection = subprocess.run(
+        [*command.argv, "--collect-only"], cwd=ROOT, capture_output=True, text=True, check=False
+    )
+    assert collection.returncode == 0, collection.stdout
+
+
 def test_steps_have_distinct_names(stages, steps):
     assert len(steps) == sum(len(stage.steps) for stage in stages)
 

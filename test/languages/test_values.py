@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 from node import ROOT, build
-from values import verdict
-from values.trips import Run, Trip
+from value_trips import verdict
+from value_trips.trips import Run, Trip
 
 FAILED_SEEDS = ROOT / "test" / "failed-seeds.txt"
 SEEDED_TEST = "test_generated_values_arrive_as_the_manual_says"  # its name in that file
