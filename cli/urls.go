@@ -20,7 +20,7 @@ import (
 
 const publishAdvice = "Let a proxy or tunnel lead only to values.frontend.public_port, or to a public application's own port: the other ports\n" +
 	"also take jobs, and trust callers on the node unless values.frontend.enable_function_token_auth is true.\n" +
-	"In edition 0.5 it is, on a node that listens beyond loopback or has a public port. See docs/security.md."
+	"From edition 0.5 on, that is the default on a node that listens beyond loopback or has a public port. See docs/security.md."
 
 // reachTimeout limits the check whether a firewall hides a port.
 const reachTimeout = 500 * time.Millisecond
