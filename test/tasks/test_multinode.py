@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -56,6 +57,22 @@ functions = [get_deployed_function("words", "variable", version) for version in 
 print([f.await_result(id) for f, id in [(f, f.start("WORD")) for f in functions]])
 """
     assert node.run(PYTHON, "-c", program) == "['two words', 'new']\n"
+
+
+def test_a_start_cannot_depend_on_a_transaction_of_django(node, project):
+    deploy(node, project, "billing")
+    program = """
+import django.conf, django.db.transaction, pytest, yr
+django.conf.settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}})
+django.setup()
+yr.init()
+power = yr.tasks.find("power", project="billing")
+with django.db.transaction.atomic():
+    with pytest.raises(ValueError, match="power is no yr.task.*on_commit=False"):
+        power.start(2)
+    print(power.options(on_commit=False).start(3).result(), len(list(yr.tasks.search(project="billing"))))
+"""
+    assert node.run(sys.executable, "-c", program) == "9 1\n"
 
 
 def test_an_invocation_that_fits_on_no_node_says_so(node, project):
