@@ -32,7 +32,7 @@ func (in *Instance) claimName() {
 	t, key := in.table, in.nameKey()
 	t.named[key].endIfUnreachable()
 	if first := t.named[key]; first != nil {
-		if in.checkClass(first.id, first.class, t.loop.Node) {
+		if in.mayJoin(first.id, first.class, t.loop.Node) {
 			in.join(first.id, nil, first.build(), first.resolve)
 		}
 		return
@@ -76,6 +76,17 @@ func (in *Instance) claimName() {
 	})
 }
 
+// mayJoin fails the instance unless it may become an alias of the holder of its name. The creator of a placed instance
+// relies on its running on this node with its own options, as a sandbox does with its disk.
+func (in *Instance) mayJoin(holder yr.ID, class string, node yr.Node) bool {
+	if in.options.GetPlacement() == "" || in.options.GetGetIfExists() {
+		return in.checkClass(holder, class, node)
+	}
+	in.fail(yr.StateFatal, yr.E("create "+in.label(), yr.InstanceDuplicated,
+		"the name is taken by instance %s on node %s; use that one, or end it first", holder, node))
+	return false
+}
+
 // checkClass fails the instance if the holder of its name has another class. The modules may differ, because each
 // program may define the class itself.
 func (in *Instance) checkClass(holder yr.ID, class string, node yr.Node) (same bool) {
@@ -106,7 +117,7 @@ func (in *Instance) followHolder(holder names.Record) {
 		case unknown != nil:
 			in.fail(yr.StateFatal, yr.E("create "+in.label(), yr.InstanceDuplicated,
 				"the name is taken by instance %s on node %s, which does not answer for it; try again", holder.Instance, holder.Node))
-		case in.checkClass(id, found.GetClass(), holder.Node):
+		case in.mayJoin(id, found.GetClass(), holder.Node):
 			in.join(id, t.opt.Peers.Connect(holder.Node), found.GetBuild(), func() *Instance {
 				first := t.proxyByTag(id, in.job)
 				first.descriptor, first.handles.objectID = found.GetDescriptor_(), found.GetHandleObject()

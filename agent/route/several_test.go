@@ -161,6 +161,24 @@ func TestANameIsRefusedToAnotherClass(t *testing.T) {
 	})
 }
 
+func TestAPlacedInstanceJoinsTheHolderOfItsNameOnlyIfItAsks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, nodes := newLab(t, cores(1), cores(1))
+		first := nodes[0].driver(&wirepb.Hello{})
+		_, id := first.create("box", &wirepb.Options{Cpu: 500}, "")
+		first.event(id, yr.StateRunning)
+		for _, n := range nodes {
+			d := n.driver(&wirepb.Hello{})
+			in, _ := d.create("box", &wirepb.Options{Cpu: 500, Placement: yr.NewID().String()}, "")
+			refused := d.result(d.call(in, "echo x"))
+			require.Equal(t, yr.InstanceDuplicated, refused.code)
+			require.Contains(t, refused.text, id.String()+" on node "+string(nodes[0].name))
+			in, _ = d.create("box", &wirepb.Options{Cpu: 500, Placement: yr.NewID().String(), GetIfExists: true}, "")
+			require.Equal(t, "x", d.result(d.call(in, "echo x")).text)
+		}
+	})
+}
+
 // put puts n bytes into shared memory of the driver's node.
 func (d *driver) put(n int, k byte) yr.ID {
 	id := d.id()

@@ -113,6 +113,29 @@ def retry_if_stopped(request):
 
 
 @pytest.mark.long
+def test_a_sandbox_that_two_nodes_create_at_once_keeps_its_files(home, busybox):
+    def write(name, file):
+        box = Sandbox(image=busybox, name=name, **SMALL)
+        box.write_file(file, "x")
+        return box
+
+    with contextlib.ExitStack() as stack:
+        master = stack.enter_context(Node(home / "twins", "127.0.0.54", {}))
+        for i in 55, 56:
+            stack.enter_context(Node(home / f"twins-{i}", f"127.0.0.{i}", {}, join=master))
+        stack.enter_context(master.driver())
+        threads, files = stack.enter_context(ThreadPoolExecutor(4)), set("abcd")
+        master.yr("cordon", master.ip)
+        for turn in range(20):
+            box, *others = threads.map(write, [f"twin-{turn}"] * len(files), files)
+            box.pause()
+            assert files <= {item["name"] for item in box.list_files()["items"]}
+            box.terminate()
+            for other in others:
+                drop(other)
+
+
+@pytest.mark.long
 def test_concurrent_use_loses_no_files(home, busybox):
     seed = int(os.environ.get("YR_FAULT_SEED") or 1)
     chats = [Chat(name, busybox) for name in "ab"]

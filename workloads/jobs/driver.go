@@ -54,7 +54,7 @@ func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Ins
 		runtimeEnv["copy_for"] = j.workItem().driverName() // not the job's ID, which can be reused
 	}
 	o := yr.InvokeOptions{
-		Name: j.workItem().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: scheduleTimeout,
+		Name: j.workItem().driverName(), Namespace: driverNamespace, GetIfExists: true, Detached: true, ScheduleTimeout: scheduleTimeout,
 		CPU: j.CPU, NoCPU: core.IsOff(j.Env[reservesCPUVariable]), Memory: j.Memory, CustomResources: j.Resources,
 		RuntimeEnv: runtimeEnv, Registered: j.Function, CustomExtensions: j.Extensions,
 	}
