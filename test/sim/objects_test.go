@@ -83,7 +83,7 @@ func (l *objectLoad) operate(ctx context.Context, number int) error {
 // demandMemory has a program wait briefly for a buffer that needs the whole store, or the tenant's whole share of it.
 // The node then spills objects, drops copies, and has its processes return slabs.
 func (n *node) demandMemory(ctx context.Context) {
-	size := 44 << 20
+	size := 46 << 20 // of 48 MiB, the table of keys takes one, and the kept objects need more than the rest
 	if c := n.cluster.chosen; c.tenant != "" && c.edition().Has(edition.TenantShares) {
 		size = 24 << 20
 	}
