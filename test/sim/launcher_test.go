@@ -36,28 +36,46 @@ func (l *launcher) Start(spec launch.Spec) {
 	l.parent.mu.Unlock()
 	go func() {
 		sleep(l.daemon.ctx, time.Millisecond)
-		l.unpack(w)
+		err := l.unpack(w)
 		_ = l.daemon.awaitRunning() // a dead daemon is told too, so that it closes quickly
+		if err != nil {
+			l.failStart(w, err)
+			return
+		}
 		l.options.OnStarted(spec.Worker, w.pid, nil)
 		go w.run()
 		l.watch(w)
 	}()
 }
 
-// unpack makes the node's copy of a worker's package.
-func (l *launcher) unpack(w *worker) {
+// failStart reports a worker whose process has never run.
+func (l *launcher) failStart(w *worker, cause error) {
+	l.parent.mu.Lock()
+	delete(l.parent.workers, w.spec.Worker)
+	l.parent.mu.Unlock()
+	w.end()
+	l.node.cluster.tracef("a worker of %s has not started: %v", w.spec.Class, cause)
+	l.options.OnStarted(w.spec.Worker, 0, cause)
+}
+
+// unpack makes the node's copy of a worker's package. Only a full disk may prevent that.
+func (l *launcher) unpack(w *worker) error {
 	env, err := launch.ParseRuntimeEnv(w.spec.RuntimeEnv)
 	check(err)
 	if !packages.IsStored(env.WorkingDir) {
-		return
+		return nil
 	}
 	dir, err := l.options.Unpack(l.daemon.ctx, w.spec.Tenant, env.WorkingDir, packages.Owner{Job: env.CopyFor})
+	if yr.CodeOf(err) == yr.DiskFull && l.node.disk.nearlyFull.Load()+l.node.disk.full.Load() > 0 {
+		return err
+	}
 	if err != nil && !l.daemon.ended() {
 		l.node.cluster.violationf("a worker of %s has no code: %v", w.spec.Class, err)
 	}
 	l.parent.mu.Lock()
 	defer l.parent.mu.Unlock()
 	w.unpacked = dir
+	return nil
 }
 
 func (l *launcher) Unpacked() (dirs []string) {
