@@ -73,7 +73,7 @@ func (rs *records) release(object yr.ID, key []byte) {
 	}
 }
 
-// releaseReplaced is release for an object that a write has just replaced. It waits until the replica has the write:
+// releaseReplaced is release for an object that a write or a deletion has just unbound. It waits for the replica:
 // if this home died before that, the key would still be bound to the object.
 //
 // hot: every write.

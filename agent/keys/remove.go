@@ -48,8 +48,8 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 		n.replicas.tell(slot, copyDelete, key, nil)
 		n.leases.recall(slot, key, tombstone.Consistency)
 	}
-	n.records.release(object, key)
-	n.records.release(second, key)
+	n.replicas.releaseReplaced(slot, object, key)
+	n.replicas.releaseReplaced(slot, second, key)
 	if durable {
 		n.deleteStored(slot, key, tombstone.Version)
 	}

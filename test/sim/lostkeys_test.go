@@ -83,6 +83,31 @@ func TestAReplicatedValueGetsItsSecondCopyWhenANodeJoins(t *testing.T) {
 	})
 }
 
+// The home dies before its replica has the deletions. So the keys go on to exist, and need their values.
+func TestADeletionThatDiesWithItsHomeLosesNoValue(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		home, replica := l.all()[1], l.all()[2]
+		writeReplicatedValues(l.founder)
+		l.awaitTwoHolders()
+		heal := l.net.drop([][2]*machine{{home.machine, replica.machine}})
+		awaitDeletions := eachKey(func(key string) {
+			_ = home.withKeys(func(ctx context.Context, d *datasystem.Client) error { return d.Delete(ctx, key) })
+		})
+		time.Sleep(100 * time.Millisecond)
+		home.powerOff()
+		awaitDeletions()
+		heal()
+		home.restart()
+		l.awaitHealthy()
+		time.Sleep(5 * time.Second) // for the audit of the values
+		l.founder.onEachKey(func(ctx context.Context, d *datasystem.Client, key string) {
+			if value, err := d.Get(ctx, key); !bytes.Equal(value, largeValueOf(key)) {
+				l.expectKeyError(err, yr.ObjectNotFound, "")
+			}
+		})
+	})
+}
+
 // Some keys lose their slot, some only their value, and some nothing.
 func TestReplicatedValuesAreReportedLostWithTwoNodes(t *testing.T) {
 	scenario(t, 1, 2, func(t *testing.T, l *load) {
