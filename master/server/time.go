@@ -97,7 +97,7 @@ func (r *reign) takeReading(node yr.Node, isAhead bool) (mustRepeat bool) {
 // keepTime stores checkpoints as long as the reign lasts.
 func (s *Server) keepTime(r *reign) {
 	_ = s.awaitFinalTime(r.life, r, "", 0) // it fails only when the reign ends
-	for s.options.Checkpoints != nil && r.life.Err() == nil {
+	for hasFailed := false; s.options.Checkpoints != nil && r.life.Err() == nil; {
 		checkpoint := s.options.Clock.Checkpoint(time.Now())
 		s.mu.Lock()
 		if skew.Compare(s.table.Oldest().Version, timeRelease) < 0 {
@@ -107,9 +107,13 @@ func (s *Server) keepTime(r *reign) {
 		ctx, cancel := context.WithTimeout(r.life, writeTimeout)
 		err := s.options.Checkpoints.SetTime(ctx, checkpoint)
 		cancel()
-		if err != nil && r.life.Err() == nil {
+		if err != nil && !hasFailed && r.life.Err() == nil {
 			s.options.Log.Warn().Err(err).Msg("the cluster time cannot be stored yet")
 		}
-		wait(r.life, nil, checkpointEvery)
+		if hasFailed = err != nil; hasFailed {
+			wait(r.life, nil, retryAfter)
+		} else {
+			wait(r.life, nil, checkpointEvery)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +23,36 @@ func (c oldCheckpoint) Time(context.Context) (clustertime.Checkpoint, error) {
 }
 
 func (oldCheckpoint) SetTime(context.Context, clustertime.Checkpoint) error { return nil }
+
+// failingCheckpoints cannot be stored during an outage.
+type failingCheckpoints struct {
+	oldCheckpoint
+	isDown atomic.Bool
+	stored atomic.Int64 // the last checkpoint
+}
+
+func (c *failingCheckpoints) SetTime(_ context.Context, checkpoint clustertime.Checkpoint) error {
+	if c.isDown.Load() {
+		return context.DeadlineExceeded
+	}
+	c.stored.Store(checkpoint.Micros)
+	return nil
+}
+
+func TestACheckpointThatHasFailedIsStoredRightAfterTheOutage(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		w.kill("m0")
+		checkpoints := &failingCheckpoints{oldCheckpoint: oldCheckpoint{time.Now()}}
+		checkpoints.isDown.Store(true)
+		w.checkpoints, w.clock = checkpoints, new(clustertime.Clock)
+		w.start("m0")
+		w.election.set("m0")
+		pass(10 * time.Second)
+		checkpoints.isDown.Store(false)
+		pass(time.Second)
+		require.WithinDuration(t, w.clock.Now(), time.UnixMicro(checkpoints.stored.Load()), time.Second)
+	})
+}
 
 // heartbeat sends a reading of the cluster time, which is 0 if the node has rebooted too, and returns the leader's.
 type heartbeat func(micros int64) (int64, error)
