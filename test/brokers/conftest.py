@@ -6,8 +6,8 @@ import sys
 import brokers
 import pytest
 from clients import KafkaClient, RabbitClient
-from ledger import Ledger
 from node import Node
+from trigger_ledger import Ledger
 
 
 def pytest_configure(config):

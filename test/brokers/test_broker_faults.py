@@ -13,8 +13,8 @@ import pytest
 from clients import done
 from confluent_kafka import ElectionType
 from confluent_kafka.admin import NewPartitions
-from ledger import Ledger, entry
 from node import Node, pause, until
+from trigger_ledger import Ledger, entry
 
 MESSAGES = int(os.environ.get("MESSAGES", "100000"))
 SEED = int(os.environ.get("YR_SEED", "1"))

@@ -9,8 +9,8 @@ import pytest
 from brokers import PASSWORD, USER
 from clients import done
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
-from ledger import entry
 from node import until
+from trigger_ledger import entry
 
 NOTE = {"task": "note"}
 ACCOUNTS = {"actor": "Account", "method": "add"}

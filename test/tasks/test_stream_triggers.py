@@ -5,8 +5,8 @@ import json
 
 import pytest
 import yr
-from ledger import Ledger, entry
 from node import until
+from trigger_ledger import Ledger, entry
 
 MAX_BACKLOG = 2000
 TO_ACTORS = {"actor": "Account", "method": "add", "name-from": "field:account"}
