@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 import pytest
-from node import Node
+from node import Node, until
 from yr.datasystem import KVClient, WriteMode
 
 DURABLE = WriteMode.DURABLE
@@ -27,6 +27,16 @@ def value(number):
 
 
 # Each key has 4 kB, of which its name is a quarter. The node has 8 MB.
+def keys_once_loaded(client, prefix):
+    """Returns None while a restarted node loads its keys, which outlasts a request on a busy machine."""
+    try:
+        return client.list_keys(prefix)
+    except RuntimeError as error:
+        if "still loading its stored keys" not in str(error):
+            raise
+        return None
+
+
 @pytest.mark.parametrize("count", [10_000, pytest.param(210_000, marks=[pytest.mark.long, pytest.mark.timeout(1200)])])
 def test_durable_keys_are_limited_by_disk(tmp_path, count):
     settings, sample = {"shared_memory_num": 8}, random.Random(1).sample(range(100, count), BATCH)
@@ -36,7 +46,7 @@ def test_durable_keys_are_limited_by_disk(tmp_path, count):
         assert client.exist([name(i) for i in (0, 1, count)]) == [False, True, False]
         assert not client.set_if_absent(name(2), "other", DURABLE)
         assert 3000 < client.ttl(name(3)) <= 3600
-        assert client.list_keys("order:0000") == [name(i) for i in range(1, 100)]
+        assert until(lambda: keys_once_loaded(client, "order:0000"), 600) == [name(i) for i in range(1, 100)]
 
     with Node(tmp_path) as node:
         client = client_of(node.start(values=settings))
