@@ -85,12 +85,12 @@ cpp=(
 java=(javac:default-jdk-headless mvn:maven)
 # The oldest compiler for the SDK's C++17. Its libstdc++ decides on which systems the wheel installs.
 gcc=8.5
-golangci_lint=v2.15.0
+golangci_lint=v2.16.0
 granian=3.0.0
 mooncake=0.3.13.post1
-nixl=1.5.2
-nfpm=v2.48.0
-nvidia_toolkit=v1.20.2
+nixl=1.6.0
+nfpm=v2.49.2
+nvidia_toolkit=v1.20.3
 pebble=v2.10.3
 playwright=1.66.1
 pyright=1.1.414

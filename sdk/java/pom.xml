@@ -17,7 +17,7 @@
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>2.21.9</version>
+      <version>2.23.1</version>
     </dependency>
     <dependency>
       <groupId>org.msgpack</groupId>
@@ -28,12 +28,12 @@
       <!-- Kryo's build for libraries: its packages differ from those of a program's com.esotericsoftware:kryo. -->
       <groupId>com.esotericsoftware.kryo</groupId>
       <artifactId>kryo5</artifactId>
-      <version>5.6.2</version>
+      <version>5.7.1</version>
     </dependency>
     <dependency>
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>
-      <version>2.13.2</version>
+      <version>2.15.0</version>
     </dependency>
     <dependency>
       <groupId>org.projectlombok</groupId>

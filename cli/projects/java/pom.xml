@@ -50,12 +50,12 @@
         <dependency>
           <groupId>com.esotericsoftware.kryo</groupId>
           <artifactId>kryo5</artifactId>
-          <version>5.6.2</version>
+          <version>5.7.1</version>
         </dependency>
         <dependency>
           <groupId>com.google.code.gson</groupId>
           <artifactId>gson</artifactId>
-          <version>2.13.2</version>
+          <version>2.15.0</version>
         </dependency>
       </dependencies>
     </profile>
