@@ -111,8 +111,8 @@ gate-summary: ## what the gate has recorded of this commit, and its verdict
 	@python3 scripts/gate.py --summary
 
 .PHONY: test-pythons
-test-pythons: build sdks ## the wheel and the Python SDK on Python 3.9 to 3.14 (ONLY=3.12)
-	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14))
+test-pythons: build sdks ## the wheel and the Python SDK on Python 3.9 to 3.15 (ONLY=3.12)
+	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14 3.15))
 	YR_LONG=1 $(PYTHON) -m pytest -v test/installs/test_pythons.py -k '$(ONLY)'
 
 .PHONY: test-packages

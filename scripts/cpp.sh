@@ -20,7 +20,7 @@ configure() {
   shift
   ! command -v ccache >/dev/null || set -- "$@" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache
   # Warnings are errors with the compilers that the project is checked with: every other has its own.
-  case $("${CXX:-c++}" -dumpversion) in 8.5.0 | 12) set -- "$@" -DYR_WERROR=ON ;; esac
+  case $("${CXX:-c++}" -dumpversion) in 8.5.0 | 16*) set -- "$@" -DYR_WERROR=ON ;; esac
   set -- "$@" -DCMAKE_CXX_COMPILER="${CXX:-c++}"
   [[ -f $dir/options && $(<"$dir/options") == "$*" ]] && return
   rm -rf "$dir"/{CMakeCache.txt,options} # CMake drops the other options when the compiler changes

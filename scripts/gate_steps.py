@@ -106,7 +106,7 @@ def stages() -> list[Stage]:
     [places] = [step for step in by_tier["test-long"] if step.name == "places-long"]
     by_tier["test-long"] = [step for step in by_tier["test-long"] if step not in (mixed, places)]
     cpp, sdks = [*BUILD, *setup("cpp"), "scripts/cpp.sh build"], [*BUILD, *SDKS]
-    pythons = [*sdks, *setup("pythons 3.9 3.10 3.11 3.12 3.13 3.14")]
+    pythons = [*sdks, *setup("pythons 3.9 3.10 3.11 3.12 3.13 3.14 3.15")]
     containers = [*sdks, *setup("containers", "multinode", "postgres", "nvidia-hook")]
     brokers = [*BUILD, *setup("kafka", "rabbitmq", "broker-clients")]
     return [

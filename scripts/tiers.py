@@ -245,7 +245,7 @@ def long_steps() -> list[Step]:
         *SDKS,
         "make -C test",
         *setup("browser", "frameworks", "postgres", "multinode", "task-libraries"),
-        *setup("poetry", "guide", "nixl", "pythons 3.9 3.14"),
+        *setup("poetry", "guide", "nixl", "pythons 3.9 3.15"),
     )
     mixed = go_test("mixed", ["test/mixed"], "run=^TestMixed", "timeout=0", variant="long")
     mixed.commands[0].seconds = 4 * 3600  # each seed that has failed adds about ten minutes
@@ -271,7 +271,7 @@ def long_steps() -> list[Step]:
         # The test of aging compares allocations, which the detector changes.
         race("race-long", [*below("test/sim/", "sdk/go/"), *outside(*GO_END_TO_END)], "skip=^TestDays"),
         pytest("released", "-m", "long", "test/released").needing(*setup("multinode")).alone(),
-        pytest("installs", "-m", "long", "test/installs").needing(*SDKS, *setup("pythons 3.9 3.14")).alone(),
+        pytest("installs", "-m", "long", "test/installs").needing(*SDKS, *setup("pythons 3.9 3.15")).alone(),
         googletest("sanitizers", "sanitize").alone(),
     ]
 

@@ -34,11 +34,11 @@ if(NOT CMAKE_CXX_FLAGS MATCHES sanitize)
 endif()
 
 # The suite has these forms in C++17. Here they are only compiled, with MessagePack as users have it.
-foreach(standard 14 20)
+foreach(standard 14 20 23 26)
   add_custom_command(OUTPUT forms${standard} DEPFILE forms${standard}.d
     COMMAND ${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER}
       -std=c++${standard} -Wall -Wextra -Werror -fsyntax-only -I${SDK}/include
       -MD -MF forms${standard}.d -MT forms${standard} ${PROJECT_SOURCE_DIR}/programs/standards.cpp
     COMMAND touch forms${standard})
 endforeach()
-add_custom_target(standards ALL DEPENDS forms14 forms20)
+add_custom_target(standards ALL DEPENDS forms14 forms20 forms23 forms26)

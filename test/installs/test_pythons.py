@@ -11,7 +11,7 @@ from machine import LONG, ROOT, TOOLS, Machine
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
-CONDA = ["3.9", "3.10", "3.11", "3.12", "3.13", "3.14"] if LONG else ["3.9", "3.14"]
+CONDA = ["3.9", "3.10", "3.11", "3.12", "3.13", "3.14", "3.15"] if LONG else ["3.9", "3.15"]
 PYTEST = ("-m", "pytest", "-q", "-p", "no:cacheprovider")
 ON_WHEEL = (*PYTEST, "-o", "pythonpath=")  # import the installed SDK, not that of the checkout
 SUITE = ROOT / "sdk" / "python" / "tests"

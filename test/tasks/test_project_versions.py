@@ -24,7 +24,7 @@ from test_applications import PYPROJECT, SECRET, Shop, publish, shop, write  # n
 pytestmark = pytest.mark.long
 
 TOOLS = ROOT / "build" / "tools"
-OTHER = "3.9" if sys.version_info[:2] == (3, 14) else "3.14"
+OTHER = "3.9" if sys.version_info[:2] == (3, 15) else "3.15"
 
 
 def depending_on(*requirements: str) -> str:
