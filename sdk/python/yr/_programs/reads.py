@@ -18,6 +18,7 @@ import types
 from collections.abc import Iterable
 from typing import Any, Callable
 
+from yr._base import lazy_imports
 from yr._base.pickling.definitions import look_at
 from yr.decorator._class_name import class_of
 
@@ -187,6 +188,7 @@ class _Globals:
         """Add the names that some code says; return what they stand for."""
         names = [name for name in _names(code) if name not in self.names]
         self.names.update(dict.fromkeys(names))
+        lazy_imports.resolve(self._space, names)
         return [self._space[name] for name in names if name in self._space]
 
     def reading(self) -> tuple[dict[str, Any], Callable[[Any], Any], tuple[Any, ...], frozenset[str]]:

@@ -30,7 +30,7 @@ from typing import Any, Callable
 
 from cloudpickle import Pickler, cloudpickle  # type: ignore[import-untyped]
 
-from yr._base import deferred
+from yr._base import deferred, lazy_imports
 from yr._base.pickling.class_hash import UNSURE, hash_attributes
 from yr._base.switching import RLock
 
@@ -53,6 +53,8 @@ def reducer_override(self: Any, obj: Any) -> Any:
     if deferred.ACTIVE and isinstance(obj, types.FunctionType):
         if cloudpickle._should_pickle_by_reference(obj):
             return NotImplemented
+        lazy_imports.resolve(obj.__globals__, cloudpickle._extract_code_globals(obj.__code__))
+        lazy_imports.resolve_submodules(obj.__code__.co_names)
         obj = deferred.evaluated(obj)
     reduced = _reduced(self, obj)
     if type(reduced) is not tuple or len(reduced) != 6:
@@ -387,6 +389,23 @@ def _of_dataclasses(name: str, _: Any) -> tuple[Any, ...]:
     return getattr, (dataclasses, name)
 
 
+_sentinels: dict[tuple[str, str], Any] = {}  # those that cannot be imported, by their module and name
+
+
+def _reduce_sentinel(value: Any) -> tuple[Any, ...]:
+    """A sentinel is compared by identity, so each process has one object for it."""
+    if where := cloudpickle._lookup_module_and_qualname(value, name=value.__name__):
+        return getattr, where
+    _sentinels[value.__module__, value.__name__] = value
+    return _sentinel, (type(value), value.__module__, value.__name__, repr(value))
+
+
+def _sentinel(make: Callable[..., Any], module: str, name: str, shown: str) -> Any:
+    made = make(name, repr=shown)
+    made.__module__ = module
+    return _sentinels.setdefault((module, name), made)
+
+
 _TYPING = {
     "NewType": ("__name__", "__supertype__"),
     "ParamSpec": ("__name__",),
@@ -407,3 +426,5 @@ TABLE[dataclasses._FIELD_BASE] = lambda kind: _of_dataclasses(kind.name, kind)  
 TABLE[functools.singledispatchmethod] = lambda method: (_method_that_dispatches, (method.dispatcher, method.func))
 if sys.version_info >= (3, 14):  # it can no longer be made without its function
     TABLE[functools.partialmethod] = lambda method: (functools.partialmethod, (method.func,), vars(method))
+if sys.version_info >= (3, 15):  # this replaces the entries of MISSING and KW_ONLY, which are sentinels too
+    TABLE[sentinel] = _reduce_sentinel  # noqa: F821

@@ -14,6 +14,8 @@ import types
 from collections.abc import Iterator
 from typing import Any
 
+from yr._base import lazy_imports
+
 _MAX_DEPTH = 6  # of wrappers and of functions that call each other
 
 
@@ -64,6 +66,8 @@ def _loaded_by(code: types.CodeType, module_variables: dict[str, Any], variables
     for instruction in dis.get_instructions(code):
         operation, name = instruction.opname, instruction.argval
         if operation in ("LOAD_GLOBAL", "LOAD_NAME"):
+            with contextlib.suppress(ImportError):
+                lazy_imports.resolve(module_variables, [name])
             value = module_variables.get(name)
         elif operation in ("LOAD_ATTR", "LOAD_METHOD"):
             value = _attribute(value, name)

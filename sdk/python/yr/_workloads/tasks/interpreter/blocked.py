@@ -14,7 +14,7 @@ from typing import Any, Callable, NamedTuple
 from yr._base import modules
 from yr.exception import YRRuntimeError
 
-_NEWEST_TESTED = (3, 14)
+_NEWEST_TESTED = (3, 15)
 _TASK_GROUP_EXITS = ("__aexit__", "_aexit")
 PRIMITIVES = (asyncio.Event, asyncio.Lock, asyncio.Semaphore, asyncio.Condition, asyncio.Queue)
 _GENERATOR_CALLS = ("async_generator_asend", "async_generator_athrow", "anext_awaitable")

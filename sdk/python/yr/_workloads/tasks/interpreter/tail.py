@@ -11,7 +11,7 @@ from types import CodeType, FrameType
 _WITHOUT_EFFECT = frozenset(
     (
         *("YIELD_FROM", "SEND", "YIELD_VALUE", "RESUME", "JUMP_BACKWARD_NO_INTERRUPT", "CLEANUP_THROW", "END_SEND"),
-        *("NOP", "POP_TOP", "POP_BLOCK", "LOAD_CONST", "LOAD_FAST", "LOAD_FAST_BORROW"),
+        *("NOP", "POP_TOP", "POP_BLOCK", "LOAD_CONST", "LOAD_COMMON_CONSTANT", "LOAD_FAST", "LOAD_FAST_BORROW"),
         *("STORE_FAST", "STORE_FAST_LOAD_FAST"),
     )
 )
