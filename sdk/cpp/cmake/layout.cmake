@@ -8,7 +8,8 @@ foreach(header ${headers})
   get_filename_component(name ${header} NAME)
   file(CREATE_LINK ${header} ${YR_SDK}/include/${name} SYMBOLIC)
 endforeach()
-file(CONFIGURE OUTPUT ${YR_SDK}/include/json.hpp CONTENT "#include <nlohmann/json.hpp>\n")
+# As a system header, it gives users no warnings about what C++23 and C++26 have deprecated.
+file(CONFIGURE OUTPUT ${YR_SDK}/include/json.hpp CONTENT "#pragma GCC system_header\n#include <nlohmann/json.hpp>\n")
 
 # MessagePack wants Boost unless it is told otherwise, and programs include it before any header of yr.
 if(IS_SYMLINK ${YR_SDK}/include/msgpack.hpp)
