@@ -297,7 +297,9 @@ case ${1:-} in
     if [ ! -e "$tools/$1/$wheel" ]; then
       say "installing $wheel into build/tools"
       rm -rf "${tools:?}/$1"
-      .venv/bin/python -m pip install -q --disable-pip-version-check --no-deps --only-binary :all: --target "$tools/$1" "$wheel"
+      # The tests load only its native libraries, so they also run in a Python for which it has no wheel.
+      .venv/bin/python -m pip install -q --disable-pip-version-check --no-deps --only-binary :all: \
+        --python-version "$(<.python-version)" --target "$tools/$1" "$wheel"
       touch "$tools/$1/$wheel"
     fi
     ;;
