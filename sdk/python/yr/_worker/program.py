@@ -8,6 +8,7 @@ import os
 import pickle
 import sys
 import traceback
+import types
 from typing import Any
 
 _EXIT_MISSING_IMPORTS = 78  # agent/launch/uploads.go
@@ -96,5 +97,9 @@ def note_differences(assignment: dict[str, Any] | None, error: BaseException) ->
 def _is_of_loading(error: BaseException) -> bool:
     if type(error) is AttributeError and str(error).startswith("Can't get attribute"):
         return True
-    frames = (frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__))
-    return isinstance(error, (ImportError, pickle.UnpicklingError)) or not _UNPICKLING.isdisjoint(frames)
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    lacks_global = type(error) is AttributeError and isinstance(getattr(error, "obj", None), types.ModuleType)
+    if lacks_global and frames and frames[-1].f_globals.get("__name__", "").startswith("yr._"):
+        return True  # newer Pythons unpickle with this ordinary error, and have no frame of their own
+    names = (frame.f_code.co_name for frame in frames)
+    return isinstance(error, (ImportError, pickle.UnpicklingError)) or not _UNPICKLING.isdisjoint(names)
