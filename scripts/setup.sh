@@ -12,6 +12,7 @@
 #   - with `scripts/setup.sh pythons VERSION...`: conda-forge's Pythons, into build/tools
 #   - with `scripts/setup.sh java25`: conda-forge's Java 25, unless one is installed, into build/tools
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
+#   - with `scripts/setup.sh stored`: conda-forge's Python 3.11 for the code in testdata/stored, into build/tools
 #   - with `scripts/setup.sh poetry`: Poetry for the test of poetry.lock, into build/tools
 #   - with `scripts/setup.sh guide`: PostgreSQL, Redis and the wheels for the test of docs/deploy-an-existing-project.md
 #   - with `scripts/setup.sh task-libraries`: uvloop and MCP for the tests of tasks, into build/tools
@@ -386,6 +387,13 @@ case ${1:-} in
       cp "$requirements" "$tools/$1/requirements.txt"
     fi
     ;;
+  stored)
+    conda_forge stored "python 3.11.*" pip || die "conda-forge did not deliver Python 3.11, which has pickled the stored code"
+    if ! cmp -s testdata/stored/requirements.txt "$tools/stored/requirements.txt"; then
+      "$tools/stored/bin/python" -m pip install -q --disable-pip-version-check -r testdata/stored/requirements.txt
+      cp testdata/stored/requirements.txt "$tools/stored/"
+    fi
+    ;;
   lint)
     need clang-format:clang-format "${cpp[@]}" "${java[@]}"
     portable_compiler
@@ -531,5 +539,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|java25|pythons VERSION...|containers|nvidia-hook|nixl|mooncake|qemu|arm64|test-arm64|postgres|restate|kafka|redis|lint|docs|multinode|task-libraries|places|free-threaded|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|spawn|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|java25|pythons VERSION...|containers|nvidia-hook|nixl|mooncake|qemu|arm64|test-arm64|postgres|restate|kafka|redis|lint|docs|multinode|stored|task-libraries|places|free-threaded|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|spawn|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

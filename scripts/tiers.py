@@ -212,7 +212,8 @@ def more_steps() -> list[Step]:
         go_test("nodes", ["test/several"]),
         suite("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
         suite("tasks", "test/tasks").needing(*setup("multinode")),
-        system.needing(*setup("multinode")),  # not beside `nodes`, because both run several tests at a time
+        # This is not beside `nodes`, because both run several tests at a time.
+        system.needing(*setup("multinode", "stored")),
         pytest("places", "test/places").needing(*setup("places")),
         pytest("conformance", "test/conformance"),
         containers("containers"),

@@ -69,9 +69,9 @@ func readJournals(t *testing.T, version string) {
 
 	c.Env = storedEnv(t)
 	c.MustStart("-s", "values.data_dir="+quoted(dir+"/inn"), "-s", `values.node_id="inn"`)
-	c.Command(harness.Python(t), program, "read").MustEnd()
-	resume(t, c, version, harness.Python(t), program, "resume_tasks")
-	resume(t, c, version, harness.Python(t), program, "resume_releases", dir+"/inn/apps/default/_applications/inn/book")
+	c.Command(storedPython(t), program, "read").MustEnd()
+	resume(t, c, version, storedPython(t), program, "resume_tasks")
+	resume(t, c, version, storedPython(t), program, "resume_releases", dir+"/inn/apps/default/_applications/inn/book")
 }
 
 // readDepot starts the node of depot.py in a network of its own, where its stored port is free.
@@ -89,7 +89,7 @@ func readDepot(t *testing.T, version string) {
 		"-s", "ds_worker.args.sfs_path="+quoted(dir+"/share"), "-s", `function_agent.args.custom_resources="{\"van\": 1}"`)
 	require.Contains(t, c.MustYr("nodes"), "127.0.0.1:"+port)
 	c.Command("curl", "-sS", "--noproxy", "*", "--cacert", dir+"/ca.crt", "https://127.0.0.1:8888/health/ready").MustEnd()
-	c.Command(harness.Python(t), program, "read").MustEnd()
+	c.Command(storedPython(t), program, "read").MustEnd()
 	t.Run("a checkpoint of torch", func(t *testing.T) { readCheckpoint(t, c) })
 }
 

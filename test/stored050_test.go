@@ -45,13 +45,13 @@ func readMarket(t *testing.T, version string) {
 	mustHoldFiles(t, dir, "market/keyring", "market/tenants/farm/lent.json")
 	c := startMarket(t, dir, dir+"/market")
 	book := dir + "/market/apps/default/_applications/booth/book"
-	c.Command(harness.Python(t), marketProgram, "read", book).MustEnd()
-	resume(t, c, version, harness.Python(t), marketProgram, "resume")
+	c.Command(storedPython(t), marketProgram, "read", book).MustEnd()
+	resume(t, c, version, storedPython(t), marketProgram, "resume")
 	t.Run("an instance of Java", func(t *testing.T) {
 		if _, err := os.Stat(javaRuntime); err != nil {
 			t.Skip("needs the Java SDK, which `make java` builds")
 		}
-		c.For(t).Command(harness.Python(t), marketProgram, "read_java").MustEnd()
+		c.For(t).Command(storedPython(t), marketProgram, "read_java").MustEnd()
 	})
 	t.Run("a checkpoint of torch", func(t *testing.T) { readCheckpoint(t, c) })
 }
@@ -73,9 +73,9 @@ func readLasting(t *testing.T, version string) {
 				harness.New(t).MustYr("restore", backup, "-s", "values.data_dir="+quoted(dir+"/"+data))
 			}
 			c := startMarket(t, dir, dir+"/"+data, "--token-file", dir+"/market/token")
-			c.Command(harness.Python(t), marketProgram, "read_lasting").MustEnd()
+			c.Command(storedPython(t), marketProgram, "read_lasting").MustEnd()
 			if data == "file" { // only a backup has a record for each schedule, because a stop combines them
-				resume(t, c, version, harness.Python(t), marketProgram, "resume")
+				resume(t, c, version, storedPython(t), marketProgram, "resume")
 			}
 		})
 	}

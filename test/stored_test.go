@@ -52,7 +52,7 @@ func TestStoredByReleasedVersions(t *testing.T) {
 				}
 				c := readStored(t, version, dir, "records", "later")
 				if spreadsTasks {
-					c.Command(harness.Python(t), filepath.Join(stored, "workloads.py"), "read_file").MustEnd()
+					c.Command(storedPython(t), filepath.Join(stored, "workloads.py"), "read_file").MustEnd()
 				}
 			})
 			if spreadsTasks {
@@ -92,20 +92,28 @@ func since020(version string) bool {
 	return err == nil
 }
 
+// storedPython returns the version of Python that has pickled the stored code, if `scripts/setup.sh stored` has installed it.
+func storedPython(t *testing.T) string {
+	python := filepath.Join(harness.Root(), "build", "tools", "stored", "bin", "python")
+	if _, err := os.Stat(python); err != nil {
+		return harness.Python(t)
+	}
+	return python
+}
+
 // storedEnv tells the stored code that today's version runs it, and has the key of the actors' states.
 func storedEnv(t *testing.T) []string {
-	return []string{"HOME=" + t.TempDir(), "PIP_NO_INDEX=1", "SHOP_WHEN=now", "SPAWN_STATESTORE_KEY=" + base64.StdEncoding.EncodeToString(make([]byte, 32))}
+	return []string{
+		"HOME=" + t.TempDir(), "PIP_NO_INDEX=1", "SHOP_WHEN=now", "YR_PYTHON=" + storedPython(t),
+		"SPAWN_STATESTORE_KEY=" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
+	}
 }
 
 // readStored starts a node on dir/data and dir/share, and lets a program read everything in them.
 func readStored(t *testing.T, version, dir string, parts ...string) *harness.Cluster {
 	t.Helper()
-	c, python := harness.New(t), harness.Python(t)
-	multinode := filepath.Join(harness.Root(), "build", "tools", "multinode", "bin", "python")
-	if exec.Command(multinode, "-V").Run() == nil {
-		python = multinode
-	}
-	c.Env = append(storedEnv(t), "YR_PYTHON="+python)
+	c, python := harness.New(t), storedPython(t)
+	c.Env = storedEnv(t)
 	c.MustStart("-s", "values.data_dir="+quoted(dir+"/data"), "-s", "ds_worker.args.sfs_path="+quoted(dir+"/share"),
 		"-s", "function_agent.env.PYTHONPATH="+quoted(stored)) // workers import the class of the instances
 	require.Contains(t, c.Yr("list", "functions").Out, "0-shop-cart:$latest")
@@ -118,8 +126,8 @@ func readStored(t *testing.T, version, dir string, parts ...string) *harness.Clu
 	workloads := filepath.Join(stored, "workloads.py")
 	c.Command(python, workloads, "read").MustEnd()
 	t.Run("a multinode project", func(t *testing.T) {
-		if python != multinode {
-			t.Skip("needs the client, which `scripts/setup.sh multinode` installs")
+		if python == harness.Python(t) {
+			t.Skip("needs the client, which `scripts/setup.sh stored` installs")
 		}
 		c.For(t).Command(python, workloads, "read_prices").MustEnd()
 	})
@@ -138,7 +146,7 @@ func resume(t *testing.T, c *harness.Cluster, version, python string, args ...st
 		require.NoError(t, err)
 		c, want := c.For(t), "Python "+strings.TrimSpace(string(pickledBy))+"."
 		if !strings.HasPrefix(c.Command(python, "-V").MustEnd(), want) {
-			t.Skip("its code needs " + want)
+			t.Skip("its code needs " + want + " `scripts/setup.sh stored` installs that")
 		}
 		c.Command(append([]string{python}, args...)...).MustEnd()
 	})
@@ -152,8 +160,8 @@ func readRunning(t *testing.T, version string) {
 	c.Env = storedEnv(t)
 	c.MustYr("restore", backup)
 	c.MustStart("--token", "the-token-of-the-shop", "-s", `function_agent.args.custom_resources="{\"front\": 100, \"till\": 1}"`)
-	c.Command(harness.Python(t), program, "read", c.Address()).MustEnd()
-	resume(t, c, version, harness.Python(t), program, "resume", c.Address())
+	c.Command(storedPython(t), program, "read", c.Address()).MustEnd()
+	resume(t, c, version, storedPython(t), program, "resume", c.Address())
 }
 
 // readApplications starts a node on the data directory in applications.tar.gz.
@@ -163,8 +171,8 @@ func readApplications(t *testing.T, version string) {
 	mustHoldFiles(t, dir, "bakery/version", "bakery/etcd/last-stop")
 	c.Env = append(storedEnv(t), "MACHINES="+dir+"/machines")
 	c.MustStart("-s", "values.data_dir="+quoted(dir+"/bakery"), "-c", filepath.Join(stored, "pools.toml"))
-	c.Command(harness.Python(t), program, "read", dir+"/machines").MustEnd()
-	resume(t, c, version, harness.Python(t), program, "resume")
+	c.Command(storedPython(t), program, "read", dir+"/machines").MustEnd()
+	resume(t, c, version, storedPython(t), program, "resume")
 }
 
 // recordsAtWork matches a key of each kind of record that 7e3a5e4 has added. Many of them last only for moments.

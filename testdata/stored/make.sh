@@ -25,7 +25,7 @@ if [ -z "${YR_STORED:-}" ]; then
   trap 'rm -rf "$YR_STORED"' EXIT
   git -C "$root" archive --prefix=source/ "$commit" | tar -xC "$YR_STORED"
   (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$(cat VERSION)" -o "$YR_STORED/bin/yr" .)
-  for part in multinode containers pebble llm; do "$root/scripts/setup.sh" $part; done
+  for part in stored containers pebble llm; do "$root/scripts/setup.sh" $part; done
   if [ -d "$YR_STORED/source/pkg/keyring" ]; then
     cp -r stall "$YR_STORED/source/testdata/stored"
     (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -o "$YR_STORED/bin/stall" ./testdata/stored/stall &&
@@ -42,7 +42,8 @@ cp ./*.py ./*.toml services.yaml /srv/shop
 cp -r "$YR_STORED/bin" /srv/bin
 cp -r "$YR_STORED/source/sdk/python" /srv/sdk
 /usr/bin/python3 -m venv --without-pip /srv/python
-cp -rn "$root"/build/tools/multinode/{bin,lib} /srv/python
+cp -rn "$root"/build/tools/stored/lib/python3.11/site-packages /srv/python/lib/python3.11
+cp "$root"/build/tools/stored/bin/multinode /srv/python/bin
 python=/srv/python/bin/python
 spreads=$(find "$YR_STORED/source/workloads" -path '*/tasks/home/shares.go' -o -path '*/tasks/controller/shards.go' 2>/dev/null || true)
 sandboxes=$(find "$YR_STORED/source/workloads" -name sandboxes 2>/dev/null || true)
