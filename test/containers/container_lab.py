@@ -26,6 +26,7 @@ from node import YR as BINARY, run as output, until
 
 HOST = "192.0.2.1"  # run.sh gives the namespace this address
 TOKEN = "the-token-of-the-test-cluster"
+_STANDARD_LIBRARY = os.path.realpath(sysconfig.get_path("stdlib"))  # an image has no links that lead there
 _OCI = "application/vnd.oci.image."
 _UNUSED = re.compile(r"/(site-packages|test|idlelib|ensurepip|lib2to3|tkinter|config-3[^/]*)$|\.opt-\d\.pyc$")
 
@@ -68,9 +69,9 @@ def busybox_layer() -> bytes:
 
 def python_layer() -> bytes:
     """Return a layer with this Python and only its standard library."""
-    python, library = os.path.realpath(sys.executable), sysconfig.get_path("stdlib")
-    modules = map(str, Path(library).glob("lib-dynload/*.so"))
-    return _layer([python, library], [python, *modules], {"bin/python3": python})
+    python = os.path.realpath(sys.executable)
+    modules = map(str, Path(_STANDARD_LIBRARY).glob("lib-dynload/*.so"))
+    return _layer([python, _STANDARD_LIBRARY], [python, *modules], {"bin/python3": python})
 
 
 def java_layer(home: Path, *programs: Path) -> bytes:
@@ -85,7 +86,7 @@ def packages_layer(*sources: Path) -> bytes:
     content = io.BytesIO(_layer([], [str(module) for source in sources for module in source.rglob("*.so")], {}))
     with tarfile.open(fileobj=content, mode="a") as tar:
         for source in sources:
-            tar.add(source, f"{sysconfig.get_path('stdlib')}/{source.name}")
+            tar.add(source, f"{_STANDARD_LIBRARY}/{source.name}")
     return content.getvalue()
 
 

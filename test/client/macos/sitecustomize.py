@@ -62,6 +62,8 @@ for module, pattern in LINUX_NAMES.items():
         delattr(module, name)
         if name in getattr(module, "__all__", ()):
             module.__all__.remove(name)
+if hasattr(os, "process_cpu_count"):  # it has chosen sched_getaffinity already
+    os.process_cpu_count = os.cpu_count
 selectors.DefaultSelector = selectors.PollSelector  # it has chosen epoll already
 socket.socket.setsockopt, socket.socket.send = setsockopt, send
 sys.addaudithook(hide_linux)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import sys
 
 import pytest
 import yr
@@ -30,6 +31,10 @@ class Terminal:
             said += more
         return said.decode()
 
+    def first_stop(self):
+        """Return the stop at the line after `set_trace`. From Python 3.13 on, pdb first stops at that call."""
+        return self.prompt() if sys.version_info < (3, 13) else self.prompt() and self.type("next")
+
     def type(self, line):
         """Type a line and return the answer."""
         self._socket.sendall(line.encode() + b"\n")
@@ -53,7 +58,7 @@ def test_a_function_is_debugged_from_a_terminal(server):
 
     result = area.invoke(3, 4)
     terminal = Terminal(server)
-    assert "size = width * height" in terminal.prompt()
+    assert "size = width * height" in terminal.first_stop()
     assert "3" in terminal.type("p width")
     terminal.type("width = 5")
     assert "return size" in terminal.type("next")
@@ -72,7 +77,7 @@ def test_who_leaves_lets_the_program_go_on(server):
     for last in ("quit", None):
         result = stopper.stop.invoke()
         terminal = Terminal(server)
-        assert "went on" in terminal.prompt()
+        assert "went on" in terminal.first_stop()
         if last:
             terminal.type(last)
         else:
