@@ -52,7 +52,7 @@ func (o *others) Sample() []workers.Candidate {
 			ID: n.ID, Capacity: n.Capacity, Available: n.Available, Labels: n.Labels, Cordoned: n.Cordoned,
 		}})
 	}
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] }) //nolint:gosec // no secret
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list
 }
 

@@ -93,7 +93,7 @@ func (w *Workload) Run(ctx context.Context) (*Result, error) {
 	}
 
 	keys := w.names(w.Prefix, w.Num)
-	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] }) //nolint:gosec // an order, not a secret
+	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	threads := w.Clients * w.Threads
 	shares := make([][]string, threads)
 	for i, key := range keys {

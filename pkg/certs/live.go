@@ -82,7 +82,7 @@ func (l *Live) Client() (*tls.Config, error) {
 	now := l.refresh()
 	cfg := &tls.Config{Certificates: []tls.Certificate{now.pair}, RootCAs: now.pool, MinVersion: tls.VersionTLS13}
 	if !l.opt.CheckHosts {
-		cfg.InsecureSkipVerify = true // of the host's name only: VerifyConnection verifies the certificate
+		cfg.InsecureSkipVerify = true //nolint:gosec // of the host's name only: VerifyConnection verifies the certificate
 		cfg.VerifyConnection = func(s tls.ConnectionState) error {
 			if err := chain(s.PeerCertificates, now.pool, x509.ExtKeyUsageServerAuth, time.Time{}); err != nil {
 				return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}

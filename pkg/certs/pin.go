@@ -119,7 +119,7 @@ func (p Pin) Client() *tls.Config {
 
 // AddTo makes a client's configuration trust this authority, as well as what it already trusts for host.
 func (p Pin) AddTo(client *tls.Config, host string) {
-	client.InsecureSkipVerify = true // VerifyConnection checks the certificate
+	client.InsecureSkipVerify = true //nolint:gosec // VerifyConnection checks the certificate
 	client.VerifyConnection = func(s tls.ConnectionState) error {
 		if p.Verify(s) == nil {
 			return nil

@@ -68,7 +68,7 @@ func Create(prefix, path string, now time.Time) (Dir, error) {
 			name = fmt.Sprintf("%s_%d", name, n)
 		}
 		path := filepath.Join(prefix, name)
-		err := os.Mkdir(path, publicDir)
+		err := os.Mkdir(path, publicDir) //nolint:gosec // see publicDir
 		switch {
 		case err == nil:
 			return Dir{Prefix: prefix, Path: path}, makeTree(path)

@@ -264,7 +264,7 @@ func (m *Member) successors(ctx context.Context, mastersOnly bool) ([]yr.NodeVie
 	defer cancel()
 	nodes, err := m.Nodes(ctx)
 	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node || !n.State.AcceptsWork() || mastersOnly && !n.Master })
-	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] }) //nolint:gosec // no secret
+	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	slices.SortStableFunc(nodes, func(a, b yr.NodeView) int { return cmp.Compare(a.Labels[yr.PoolLabel], b.Labels[yr.PoolLabel]) })
 	return nodes, err
 }

@@ -100,7 +100,7 @@ func (g *Group) Narrow(l Limits) {
 // Create makes the group.
 func (g *Group) Create(l Limits) (err error) {
 	for _, dir := range g.dirs {
-		if err := os.Mkdir(dir, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := os.Mkdir(dir, dirMode); err != nil && !errors.Is(err, fs.ErrExist) { //nolint:gosec // see dirMode
 			return err
 		}
 	}

@@ -150,7 +150,7 @@ func (t *Tree) Open() error {
 func (t *Tree) enableControllers() error {
 	dir := t.all[0]
 	if leaf := filepath.Join(dir, nodeLeaf); !t.isRoot() {
-		if err := errors.Join(os.MkdirAll(leaf, dirMode), moveAll(dir, leaf)); err != nil {
+		if err := errors.Join(os.MkdirAll(leaf, dirMode), moveAll(dir, leaf)); err != nil { //nolint:gosec // see dirMode
 			return err
 		}
 	}
