@@ -172,7 +172,11 @@ go_toolchain() {
 # optimization, which pyenv leaves out, and the tests start thousands of interpreters.
 base_python() {
   local version='import ensurepip, sys; print(sys.version_info[:2])' system=/usr/bin/python3
-  if [ "$($system -c "$version" 2>/dev/null)" = "$(python3 -c "$version")" ]; then echo $system; else echo python3; fi
+  if [ "$($system -c "$version" 2>/dev/null)" = "$(python3 -c "$version")" ]; then
+    echo $system
+  else # without pyenv's links, which lead through a home that the users of tenants cannot enter
+    python3 -c 'import os, sys; print(os.path.realpath(sys.executable))'
+  fi
 }
 
 python_packages() {
