@@ -15,6 +15,8 @@ runtime=$out/yr-runtime-1.0.0.jar
 dependency=org.apache.maven.plugins:maven-dependency-plugin:3.8.1
 formatter=google-java-format:1.28.0
 brief=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC) # halves the time of a tool that runs for seconds
+lombok=--sun-misc-unsafe-memory-access=allow     # Lombok uses Unsafe, of which Java 24 and later warn
+! java "$lombok" --version >/dev/null 2>&1 || brief+=("$lombok")
 
 # step NAME INPUT...: runs the function NAME unless it has run with these files as they are.
 step() {
