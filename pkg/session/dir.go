@@ -82,7 +82,7 @@ func Create(prefix, path string, now time.Time) (Dir, error) {
 
 // MakePrefix makes a directory for sessions, unless it is there and may be used.
 func MakePrefix(prefix string) error {
-	if err := os.MkdirAll(prefix, publicDir); err != nil {
+	if err := os.MkdirAll(prefix, publicDir); err != nil { //nolint:gosec // see publicDir
 		return yr.E("make session directory", yr.ParamInvalid, "%v; choose a directory of your own with --log-dir-prefix", err)
 	}
 	return OwnedByUs(prefix, "--log-dir-prefix")
@@ -127,7 +127,7 @@ func OwnedByUs(path, option string) error {
 
 func makeTree(path string) error {
 	for _, sub := range []string{"logs/function_system", "logs/data_system/master", "logs/data_system/worker", "deploy", "checkpoints"} {
-		if err := os.MkdirAll(filepath.Join(path, sub), publicDir); err != nil {
+		if err := os.MkdirAll(filepath.Join(path, sub), publicDir); err != nil { //nolint:gosec // see publicDir
 			return err
 		}
 	}
@@ -243,7 +243,7 @@ func makeWay(dir string, guests Guests) error {
 	if _, err := os.Lstat(dir); err == nil || guests.none() {
 		return nil
 	}
-	return errors.Join(makeWay(filepath.Dir(dir), guests), os.MkdirAll(dir, publicDir), os.Chmod(dir, publicDir))
+	return errors.Join(makeWay(filepath.Dir(dir), guests), os.MkdirAll(dir, publicDir), os.Chmod(dir, publicDir)) //nolint:gosec // see publicDir
 }
 
 // open lets guests through the directories that nobody has chosen, whatever the umask was. They are made anew
@@ -302,7 +302,7 @@ func (d Dir) Link(node yr.Node) error {
 		return err
 	}
 	if node != "" && filepath.IsLocal(string(node)) {
-		if err := os.MkdirAll(filepath.Join(d.Path, string(node)), publicDir); err != nil {
+		if err := os.MkdirAll(filepath.Join(d.Path, string(node)), publicDir); err != nil { //nolint:gosec // see publicDir
 			return err
 		}
 		if err := symlink(up, filepath.Join(d.Path, string(node), "log")); err != nil {

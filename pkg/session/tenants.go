@@ -42,5 +42,5 @@ func (d Dir) MakeTenantSocketDir(tenant yr.Tenant) error {
 		return err
 	}
 	dir := d.TenantSocketDir(tenant)
-	return errors.Join(os.MkdirAll(dir, publicDir), os.Chmod(dir, publicDir))
+	return errors.Join(os.MkdirAll(dir, publicDir), os.Chmod(dir, publicDir)) //nolint:gosec // see publicDir
 }
