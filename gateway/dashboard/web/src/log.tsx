@@ -25,7 +25,7 @@ async function* readStream(url: string, signal: AbortSignal): AsyncGenerator<Uin
 }
 
 async function* readTask(url: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  for (let part: TaskLog = { text: "", attempt: 1, from: 0, ended: false }; !signal.aborted; ) {
+  for (let part: TaskLog = { text: "", attempt: 1, from: 0, ended: false }; !signal.aborted;) {
     part = await request("GET", withQuery(url, { attempt: part.attempt, from: part.from }));
     yield Uint8Array.from(atob(part.text ?? ""), (c) => c.charCodeAt(0));
     if (part.text) continue;
