@@ -44,8 +44,9 @@ func TestTheOutputOfAJobComesFromAllNodes(t *testing.T) {
 		o.Jobs = func(id yr.Job) (api.Job, bool) { return job, id == "j/1" }
 	})
 	say := func(i int, worker, text string) {
-		require.NoError(t, session.AddToRoll(nodes[i].logs, "j/1", session.RollEntry{Worker: worker, PID: i}))
+		// The worker counts as ended, so its output must be whole before it is listed.
 		require.NoError(t, os.WriteFile(filepath.Join(nodes[i].logs, "runtime-"+worker+".out"), []byte(text), 0o600))
+		require.NoError(t, session.AddToRoll(nodes[i].logs, "j/1", session.RollEntry{Worker: worker, PID: i}))
 	}
 	say(0, "w1", "one\n")
 	say(1, "w2", "two\n")
