@@ -16,10 +16,16 @@ if sys.version_info >= (3, 14):
 
     def signature(code: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
         """Do what ``inspect.signature`` does, also if annotations cannot be evaluated."""
+        read = functools.partial(inspect.signature, code, follow_wrapped=follow_wrapped)
         try:
-            return inspect.signature(code, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
+            return read()  # the other formats swallow any exception
         except Exception:  # an annotation is any expression
-            return inspect.signature(code, follow_wrapped=follow_wrapped, annotation_format=Format.STRING)
+            if not _raises(read):
+                raise  # it came from a signal's handler
+        try:
+            return read(annotation_format=Format.FORWARDREF)
+        except Exception:
+            return read(annotation_format=Format.STRING)
 
     def annotations_of(owner: Any) -> dict[str, Any]:
         """Return the annotations of a function or class, with text for those that cannot be evaluated."""
@@ -40,6 +46,14 @@ else:
     def annotations_of(owner: Any) -> dict[str, Any]:
         """Return the annotations of a function or class."""
         return dict(owner.__annotations__)
+
+
+def _raises(call: Callable[[], Any]) -> bool:
+    try:
+        call()
+    except Exception:
+        return True
+    return False
 
 
 def evaluated(function: types.FunctionType) -> types.FunctionType:
