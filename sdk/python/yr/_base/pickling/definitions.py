@@ -389,21 +389,23 @@ def _of_dataclasses(name: str, _: Any) -> tuple[Any, ...]:
     return getattr, (dataclasses, name)
 
 
-_sentinels: dict[tuple[str, str], Any] = {}  # those that cannot be imported, by their module and name
+_sentinels: dict[tuple[str, str, int], Any] = {}  # those that cannot be imported, by module, name and number
 
 
 def _reduce_sentinel(value: Any) -> tuple[Any, ...]:
     """A sentinel is compared by identity, so each process has one object for it."""
     if where := cloudpickle._lookup_module_and_qualname(value, name=value.__name__):
         return getattr, where
-    _sentinels[value.__module__, value.__name__] = value
-    return _sentinel, (type(value), value.__module__, value.__name__, repr(value))
+    number = 0  # it tells sentinels of one name apart
+    while _sentinels.setdefault((value.__module__, value.__name__, number), value) is not value:
+        number += 1
+    return _sentinel, (type(value), value.__module__, value.__name__, number, repr(value))
 
 
-def _sentinel(make: Callable[..., Any], module: str, name: str, shown: str) -> Any:
+def _sentinel(make: Callable[..., Any], module: str, name: str, number: int, shown: str) -> Any:
     made = make(name, repr=shown)
     made.__module__ = module
-    return _sentinels.setdefault((module, name), made)
+    return _sentinels.setdefault((module, name, number), made)
 
 
 _TYPING = {
