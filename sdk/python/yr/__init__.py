@@ -32,6 +32,7 @@ Importing this package does no work: every name is resolved when it is first use
 from __future__ import annotations
 
 import importlib
+import importlib.machinery  # for yr._moved, which must not be the first to import a module
 import os
 import sys
 
@@ -249,6 +250,8 @@ class _MovedModuleFinder:
 
 
 sys.meta_path.insert(0, _MovedModuleFinder)
+if sys.version_info >= (3, 15):
+    importlib.import_module("yr._moved").load_empty_packages()
 
 # pip lays the files of that distribution over ours without a word, and nothing of ours is left in there to say so.
 if os.path.exists(f"{__path__[0]}/datasystem/lib/libds_client_py.so"):

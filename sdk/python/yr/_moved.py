@@ -3,16 +3,25 @@
 Pickles, nodes and stored records name these modules, and processes of earlier releases must read what this one writes.
 So a moved file is loaded under its released name, which its classes and functions take for their ``__module__``. The
 name of its path, which the SDK's own imports use, is an alias of the same module. A new file needs no entry here.
+
+The hook in ``yr/__init__.py`` loads this file under the global import lock. So it may import only what that file has
+imported: any other module could be half loaded by a thread that waits for the lock, and both threads would hang.
 """
 
 from __future__ import annotations
 
-import importlib
+import importlib.machinery
 import os
 import sys
-from importlib.machinery import ModuleSpec, SourceFileLoader
-from types import ModuleType
-from typing import Any
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from importlib.machinery import ModuleSpec, SourceFileLoader
+    from types import ModuleType
+    from typing import Any
+else:  # from Python 3.14 on, `from importlib.machinery import` also imports `warnings`
+    ModuleSpec, SourceFileLoader = importlib.machinery.ModuleSpec, importlib.machinery.SourceFileLoader
+    ModuleType = type(sys)
 
 # Today's package, the prefix of the released names, and the modules.
 _MOVES = (
@@ -67,8 +76,21 @@ PACKAGES = {
 }
 # The packages that 0.5.0 lacks, and the name under which each is pickled.
 _NEW_PACKAGES = {package: "yr" for package, _, _ in _MOVES} | {today: old for old, today in PACKAGES.items()}
+_PACKAGES_WITH_CODE = {"yr._programs.local", "yr._workloads.tasks.interpreter"}
+EMPTY_PACKAGES = {"yr._core", "yr.common", "yr.decorator", "yr.functionsdk", *PACKAGES, *_NEW_PACKAGES}
+EMPTY_PACKAGES -= _PACKAGES_WITH_CODE
 _HAS_SOURCES = __file__.endswith(".py") and os.path.isfile(__file__)  # false in a zip file or a frozen program
 _SDK_PARENT = os.path.dirname(os.path.dirname(__file__))
+
+
+def load_empty_packages() -> None:
+    """Load the packages that have no code of their own, so that no later import locks one of them.
+
+    From Python 3.15 on, a package's first import keeps the package locked until the requested submodule is loaded too.
+    Threads that begin with different modules would then wait for each other, and Python would fail one of them.
+    """
+    for name in sorted(EMPTY_PACKAGES):
+        importlib.import_module(name)
 
 
 def find_spec(name: str) -> ModuleSpec | None:

@@ -9,6 +9,7 @@ Plain data. Rules are read when a call is made and hold while a worker is placed
 
 from __future__ import annotations
 
+import typing  # noqa: F401  dataclasses would use it while another thread still loads it
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum

@@ -7,6 +7,7 @@ integers in ``YRError.code``.
 
 from __future__ import annotations
 
+import typing  # noqa: F401  dataclasses would use it while another thread still loads it
 from dataclasses import dataclass
 from enum import Enum, IntEnum
 

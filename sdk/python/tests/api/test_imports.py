@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import ast
 import subprocess
 import sys
+from pathlib import Path
+
+import yr
+from yr._moved import EMPTY_PACKAGES, PACKAGES
 
 # Outside of _base, _core and _worker, the files that a worker loads before it has any user code.
 OF_BOTH = {
@@ -20,6 +25,9 @@ OF_BOTH = {
     "log.py",
     "object_ref.py",
 }
+# From Python 3.15 on, `import yr` loads the packages that have no code.
+EMPTY_FILES = {"/".join([*name.split(".")[1:], "__init__.py"]) for name in EMPTY_PACKAGES if name not in PACKAGES}
+OF_IMPORT = {"__init__.py", *(["_moved.py", *EMPTY_FILES] if sys.version_info >= (3, 15) else [])}
 PRINT_FILES = """
 import os, sys, yr
 files = (getattr(module, "__file__", None) for name, module in sys.modules.items() if name.split(".")[0] == "yr")
@@ -35,7 +43,8 @@ def loaded_by(statement):
 
 def test_a_worker_loads_nothing_of_programs():
     loaded = loaded_by("import yr._worker.main")
-    assert {name for name in loaded if not name.startswith(("_base/", "_core/", "_worker/"))} == OF_BOTH
+    outside = {name for name in loaded if not name.startswith(("_base/", "_core/", "_worker/"))}
+    assert outside - OF_IMPORT == OF_BOTH - OF_IMPORT
 
 
 def test_what_takes_long_to_load_waits_until_it_is_used():
@@ -50,4 +59,9 @@ def test_a_program_loads_nothing_of_workers():
 
 
 def test_importing_yr_loads_no_other_file():
-    assert loaded_by("import yr") == {"__init__.py"}
+    assert loaded_by("import yr") == OF_IMPORT
+
+
+def test_the_packages_that_count_as_empty_have_only_a_docstring():
+    for file in EMPTY_FILES:
+        assert len(ast.parse(Path(yr.__path__[0], file).read_text()).body) <= 1, file

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import typing  # noqa: F401  dataclasses would use it while another thread still loads it
 from dataclasses import dataclass, field
 from enum import IntEnum
 
