@@ -30,7 +30,8 @@ def test_node(node, installed):
 
 def test_spring_boot(node, installed, tmp_path):
     classes = f"{tmp_path}:{installed('jars')}/*"
-    run("javac", "-proc:none", "-cp", classes, "-d", tmp_path, PROGRAMS / "Shop.java")
+    # The SDK's Spring 5 cannot read the class files of Java 25.
+    run("javac", "--release", "17", "-proc:none", "-cp", classes, "-d", tmp_path, PROGRAMS / "Shop.java")
     output = node.run("java", *BRIEF_JVM, "-cp", classes, "shop.Shop", timeout=TIMEOUT)
     assert re.findall("result of (.*)", output) == ["clerk: one", "clerk: one two", "ada: tea"]
     assert '"value":"one two"' in node.yr("actors", "call", "clerk", "get")
