@@ -79,6 +79,7 @@ call_within(lambda: time.sleep(3600), "slow", 0.01)
 
 
 def test_the_suites_of_local_mode_and_the_simulator(laptop):
-    suites = ["test/conformance/python/test_local_mode.py", "sdk/python/tests/core/test_simulated_tasks.py"]
+    simulated = [f"sdk/python/tests/core/test_simulated_{work}.py" for work in ("tasks", "actors")]
+    suites = ["test/conformance/python/test_local_mode.py", *simulated]
     options = ["-q", "-p", "no:cacheprovider", f"--basetemp={laptop.home}/tmp"]
     assert re.search(r"\d+ passed", laptop.python("-m", "pytest", *options, *(ROOT / suite for suite in suites)))
