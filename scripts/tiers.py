@@ -252,7 +252,7 @@ def long_steps() -> list[Step]:
     mixed.commands[0].seconds = 4 * 3600  # each seed that has failed adds about ten minutes
     mixed = mixed.needing(*SDKS, "make -C test mixed-go mixed-java")
     faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")
-    faults = faults.needing(*setup("pebble"))
+    faults = faults.needing(*setup("pebble", "stored"))
     old_kernel = pytest("linux-4.18", "examples/python", "test/languages")
     old_kernel = old_kernel.under("python3", "test/kernels/old_kernel.py", "4.18")
     nixl = pytest("devices-nixl", "test/devices").under("env", "YR_LONG=1", "YR_TEST_TRANSPORT=nixl")
