@@ -49,10 +49,13 @@ def sh(sandbox: Any, command: str) -> str:
 
 def _layer(paths: list[str], programs: list[str], links: dict[str, str]) -> bytes:
     linked = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=False).stdout
+    libraries = set(map(os.path.normpath, re.findall(r"(/\S+) \(0x", linked)))
+    if libraries:
+        libraries.add("/etc/ld.so.cache")  # it names those outside the default folders, such as a newer GCC's
     content = io.BytesIO()
     with tarfile.open(fileobj=content, mode="w", dereference=True) as tar:
         tar.add("/tmp", recursive=False)
-        for path in sorted({*paths, *map(os.path.normpath, re.findall(r"(/\S+) \(0x", linked))}):
+        for path in sorted({*paths, *libraries}):
             tar.add(path, filter=lambda entry: None if _UNUSED.search(entry.name) else entry)
         for name, target in links.items():
             link = tarfile.TarInfo(name)
