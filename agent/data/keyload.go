@@ -42,16 +42,12 @@ func (b secondLevel[W]) Load(slot yr.Slot, each func(key []byte, r *keys.Record)
 func (b secondLevel[W]) loadSlots(ctx context.Context) {
 	var loads []slotLoad
 	b.d.withLock(func() { loads, b.d.keyState.loads = b.d.keyState.loads, nil })
-	slices.SortStableFunc(loads, func(x, y slotLoad) int { return cmp.Compare(x.slot, y.slot) })
 	var ranges errgroup.Group
 	ranges.SetLimit(loadRanges)
-	for len(loads) > 0 && ctx.Err() == nil {
-		n := 1
-		for n < len(loads) && loads[n].slot <= loads[n-1].slot+1 {
-			n++
+	for _, adjoining := range rangesOf(loads) {
+		if ctx.Err() != nil {
+			break
 		}
-		adjoining := loads[:n]
-		loads = loads[n:]
 		ranges.Go(func() error {
 			if b.retryUntilDone(ctx, func() error { return b.loadRange(ctx, adjoining) }) {
 				b.d.withLock(func() {
@@ -66,6 +62,32 @@ func (b secondLevel[W]) loadSlots(ctx context.Context) {
 		})
 	}
 	_ = ranges.Wait()
+}
+
+// rangesOf groups loads into ranges of adjoining slots. A slot is asked for a second time when a request waits for it.
+// Such loads come first and in ranges of their own, because no slot of a range opens before the whole range is read.
+func rangesOf(loads []slotLoad) [][]slotLoad {
+	slices.SortStableFunc(loads, func(x, y slotLoad) int { return cmp.Compare(x.slot, y.slot) })
+	var awaited, ordinary [][]slotLoad
+	for i, load := range loads {
+		if i > 0 && loads[i-1].slot == load.slot {
+			awaited = appendToRange(awaited, load)
+		} else {
+			ordinary = appendToRange(ordinary, load)
+		}
+	}
+	return append(awaited, ordinary...)
+}
+
+// appendToRange adds a load to the last range if its slot adjoins that range, and otherwise begins a new one.
+func appendToRange(ranges [][]slotLoad, load slotLoad) [][]slotLoad {
+	if len(ranges) > 0 {
+		if last := ranges[len(ranges)-1]; load.slot <= last[len(last)-1].slot+1 {
+			ranges[len(ranges)-1] = append(last, load)
+			return ranges
+		}
+	}
+	return append(ranges, []slotLoad{load})
 }
 
 // savedStateGrace is how long an instance's saved state lives at least after it was loaded. Its home renews it daily,
