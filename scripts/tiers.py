@@ -239,8 +239,12 @@ def more_steps() -> list[Step]:
 
 
 def long_steps() -> list[Step]:
-    python = pytest(
-        "python-long", "-m", "long", *(f"--ignore=test/{each}" for each in ("installs", "released", "places"))
+    # One command for all folders would take longer than a command's timeout.
+    own_command, own_step = ("tasks", "conformance", "tenants"), ("installs", "released", "places")
+    python = joined(
+        "python-long",
+        pytest("python-long", "-m", "long", *(f"--ignore=test/{folder}" for folder in own_command + own_step)),
+        *(pytest(f"test/{folder}", "-m", "long", f"test/{folder}") for folder in own_command),
     )
     python = python.needing(
         *SDKS,

@@ -80,10 +80,9 @@ def test_a_target_needs_what_the_gate_keeps_make_from_building(steps):
 
 def test_the_long_tests_of_all_folders_can_be_collected_together(steps):
     """Other steps collect one folder each, and miss helper modules of two folders that have the same name."""
-    [command] = steps["python-long"].commands
-    collection = subprocess.run(
-        [*command.argv, "--collect-only"], cwd=ROOT, capture_output=True, text=True, check=False
-    )
+    # Without its options that leave folders out, the first command collects what a bare `pytest -m long` does.
+    argv = [word for word in steps["python-long"].commands[0].argv if not word.startswith("--ignore")]
+    collection = subprocess.run([*argv, "--collect-only"], cwd=ROOT, capture_output=True, text=True, check=False)
     assert collection.returncode == 0, collection.stdout
 
 

@@ -1,13 +1,14 @@
 """How the tests of earlier releases are expected to differ today.
 
-A test may fail for three reasons: it expects a wrong result that has been corrected, it uses a private name, or it
-expects that its edition is the newest.
+A test may fail for four reasons: it expects a wrong result that has been corrected, it uses a private name, it expects
+that its edition is the newest, or it expects a behavior that Python itself has changed.
 Where two releases contradict each other, the older test gets the setting that CHANGELOG.md names, and must pass.
 Any other failure is a break, which must be fixed in the product.
 """
 
 from __future__ import annotations
 
+import sys
 from typing import NamedTuple
 
 
@@ -35,10 +36,21 @@ SDK_POLLS = Difference(
     "clock.now",
     "It replaces the private clock with which the SDK polled for memory. The node now keeps that time.",
 )
+DEBUGGER_STOPS_EARLIER = [
+    Difference(
+        f"test_debug::{test}[three-nodes]",
+        "-> yr.set_trace()",
+        "From Python 3.13 on, pdb stops at the call of set_trace, and not at the next line.",
+    )
+    for test in ("test_a_function_is_debugged_from_a_terminal", "test_who_leaves_lets_the_program_go_on")
+    if sys.version_info >= (3, 13)
+]
 
 # By release and suite.
 DIFFERENCES: dict[tuple[str, str], list[Difference]] = {
     ("0.4.0", "data"): [UPDATE_WITHOUT_MODE, SDK_POLLS],
+    ("0.4.0", "conformance"): DEBUGGER_STOPS_EARLIER,
+    ("0.5.0", "conformance"): DEBUGGER_STOPS_EARLIER,
     ("0.5.0", "data"): [
         UPDATE_WITHOUT_MODE,
         SDK_POLLS,
