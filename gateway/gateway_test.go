@@ -242,7 +242,9 @@ func TestTheUnixSocketKnowsItsPeer(t *testing.T) {
 	}
 	require.Positive(t, counters["goroutines"])
 	require.Positive(t, counters["fds"])
-	require.NoError(t, f.unix.GC(t.Context()))
+	heap, err := f.unix.GC(t.Context())
+	require.NoError(t, err)
+	require.Positive(t, heap["live_heap_bytes"])
 
 	http1 := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", f.socket)

@@ -45,7 +45,8 @@ func TestMixedLoadOfTheDataSystemLeavesNothing(t *testing.T) {
 	harness.Eventually(t, "the daemon's own memory is flat", func() (bool, string) {
 		api := c.API()
 		defer api.Close()
-		require.NoError(t, api.GC(t.Context()))
+		_, err := api.GC(t.Context())
+		require.NoError(t, err)
 		now := ownMemory(t, c)
 		return now < resident+resident/4+(16<<20), fmt.Sprintf("%d MiB, was %d", now>>20, resident>>20)
 	})

@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
@@ -61,5 +62,9 @@ func (a *API) debugGC(w http.ResponseWriter, _ *http.Request) {
 	runtime.ReadMemStats(&before)
 	debug.FreeOSMemory()
 	runtime.ReadMemStats(&after)
-	httpapi.JSON(w, map[string]uint64{"heap_bytes_before": before.HeapAlloc, "heap_bytes": after.HeapAlloc})
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // without the garbage that a busy daemon has made since
+	metrics.Read(live)
+	httpapi.JSON(w, map[string]uint64{
+		"heap_bytes_before": before.HeapAlloc, "heap_bytes": after.HeapAlloc, "live_heap_bytes": live[0].Value.Uint64(),
+	})
 }

@@ -159,9 +159,9 @@ func (c *Client) DebugCounters(ctx context.Context) (counters map[string]uint64,
 	return counters, c.at.Get(ctx, "/yr/v1/debug/counters", nil, &counters)
 }
 
-// GC makes the daemon collect garbage and give memory back.
-func (c *Client) GC(ctx context.Context) error {
-	return c.at.Do(ctx, http.MethodPost, "/yr/v1/debug/gc", nil, nil)
+// GC makes the daemon collect garbage and give memory back. It returns the sizes of the heap.
+func (c *Client) GC(ctx context.Context) (heap map[string]uint64, err error) {
+	return heap, c.at.Do(ctx, http.MethodPost, "/yr/v1/debug/gc", nil, &heap)
 }
 
 // Config is the daemon's merged configuration as JSON.

@@ -202,11 +202,10 @@ func (r *treeRun) checkHeaps() *tree.Violation {
 			continue
 		}
 		api := n.API()
-		_ = api.GC(r.t.Context())
-		heap, err := api.DebugCounters(r.t.Context())
+		heap, err := api.GC(r.t.Context())
 		api.Close()
-		if err == nil && float64(heap["heap_bytes"]) > float64(r.checker.MaxHeap) {
-			return symptom(tree.Growth, "the daemon of node %s has a heap of %d MB", n.Name, heap["heap_bytes"]/tree.MB)
+		if err == nil && float64(heap["live_heap_bytes"]) > float64(r.checker.MaxHeap) {
+			return symptom(tree.Growth, "the daemon of node %s has a heap of %d MB", n.Name, heap["live_heap_bytes"]/tree.MB)
 		}
 	}
 	return nil
