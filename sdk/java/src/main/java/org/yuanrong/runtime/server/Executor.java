@@ -21,8 +21,12 @@ final class Executor extends Thread {
   private static final String SAVE_METHOD = "__yr_save__"; // the node calls it before an upgrade
   private static final ErrorCode USER_ERROR = ErrorCode.ERR_USER_FUNCTION_EXCEPTION;
 
-  /** Released when the heap is full, so that the error can still be reported. */
-  private static volatile byte[] reserve = new byte[512 << 10];
+  /**
+   * Released when the heap is full, so that the error can still be reported. For its first report,
+   * Java 25 generates classes, for which 512 KiB are too little.
+   */
+  private static volatile byte[] reserve =
+      new byte[(int) Math.min(Runtime.getRuntime().maxMemory() / 16, 4 << 20)];
 
   final Worker worker;
   private final TaskSource tasks;

@@ -36,12 +36,14 @@ public class RuntimeServer {
       Map<String, String> order = readOrder(System.in);
       preload.interrupt();
       if (!order.isEmpty()) { // else the node has ended
+        // User code that fills the heap would leave the classes that this thread loads unusable.
+        preload.join();
         String classPath = order.remove("YR_JAVA_CLASS_PATH");
         setEnvironment(order);
         RuntimeContext.runtimeId = order.get("YR_RUNTIME_ID");
         new Worker(Session.openWorker(), UserLoader.of(classPath)).run();
       }
-    } catch (IOException | YRException e) {
+    } catch (IOException | InterruptedException | YRException e) {
       e.printStackTrace();
       System.exit(1);
     }
