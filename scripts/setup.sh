@@ -197,6 +197,13 @@ go_tool() {
   touch "$tools/$1-$3"
 }
 
+# download_model ENVIRONMENT MODEL downloads a model from Hugging Face into that environment's folder `model`.
+# The timeout is long enough for a cache to fill, and replaces any in the environment that the client cannot wait for.
+download_model() {
+  HF_HUB_ETAG_TIMEOUT=1800 "$tools/$1/bin/hf" download --quiet --local-dir "$tools/$1/model" "$2" \
+    config.json model.safetensors tokenizer.json tokenizer_config.json
+}
+
 # conda_forge NAME SPEC...: installs packages into build/tools/NAME, whose file `specs` says that it is complete.
 conda_forge() {
   local directory=$tools/$1
@@ -497,8 +504,7 @@ case ${1:-} in
       "$tools/ml/bin/python" -m venv --system-site-packages "$tools/apps"
       "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray[data,rllib,serve,tune]==$ray" "transformers>=5" \
         "${frameworks[@]}"
-      "$tools/apps/bin/hf" download --quiet --local-dir "$tools/apps/model" "$model" \
-        config.json model.safetensors tokenizer.json tokenizer_config.json
+      download_model apps "$model"
       echo "rllib $ray $model ${frameworks[*]}" >"$tools/apps/specs"
     fi
     ;;
@@ -512,8 +518,7 @@ case ${1:-} in
     fi
     if ! cmp -s test/llm/engines.txt "$tools/llm/engines.txt"; then
       say "installing test/llm/engines.txt and $language_model into build/tools"
-      "$tools/llm/bin/hf" download --quiet --local-dir "$tools/llm/model" "$language_model" \
-        config.json model.safetensors tokenizer.json tokenizer_config.json
+      download_model llm "$language_model"
       # Only test/llm/run.sh puts this directory on Python's path, so none of its code runs with a network.
       rm -rf "$tools/llm/engines"
       "$tools/llm/bin/python" -m pip install -q --disable-pip-version-check --target "$tools/llm/engines" \
