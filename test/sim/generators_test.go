@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"testing"
@@ -30,7 +31,8 @@ func itemBytes(number, index int) []byte {
 	return data
 }
 
-// generate runs the only generator, as a function or a method. Its argument is the number for itemBytes.
+// generate runs the only generator, as a function or a method. Its arguments are the number for itemBytes, and
+// optionally the index of an item that never arrives.
 func (w *worker) generate(d *delivery, args arguments) (result, error) {
 	progress := make(chan uint64, 1024)
 	w.mu.Lock()
@@ -46,7 +48,9 @@ func (w *worker) generate(d *delivery, args arguments) (result, error) {
 			return item, err
 		}
 		w.mu.Lock()
-		w.sendResult(wire.AppendItem(nil, d.Corr, d.ID, given, &item.Value), item)
+		if isLost := len(args) > 1 && argument[uint64](args, 1) == given; !isLost {
+			w.sendResult(wire.AppendItem(nil, d.Corr, d.ID, given, &item.Value), item)
+		}
 		w.mu.Unlock()
 		given++
 		for len(progress) > 0 || d.window > 0 && given-min(given, taken) >= uint64(d.window) {
@@ -116,10 +120,65 @@ func (l generatorLoad) expectItem(ctx context.Context, ref *sdk.Ref, number, ind
 		ref.Release()
 		return err
 	}
-	if !bytes.Equal(got, itemBytes(number, index)) {
-		l.violationf("item %d of generator %d has other bytes", index, number)
+	if want := itemBytes(number, index); !bytes.Equal(got, want) {
+		l.violationf("item %d of generator %d, %s, has %s", index, number, ref.ObjectID(), describeDifference(got, want))
 	}
 	return ref.ReleaseAndWait(ctx)
+}
+
+// describeDifference tells another value from one that was partly overwritten or freed.
+func describeDifference(got, want []byte) string {
+	at := 0
+	for at < min(len(got), len(want)) && got[at] == want[at] {
+		at++
+	}
+	return fmt.Sprintf("%d bytes instead of %d, and from byte %d on %.16x", len(got), len(want), at, got[at:])
+}
+
+// TestFaults has few generators under way at a crash. The objects make a node short of memory, so that its workers
+// return slabs with items that they would have to repeat.
+func TestGeneratorsThroughManyCrashes(t *testing.T) {
+	simulateSeeds(t, 1, func(t *testing.T, seed uint64) {
+		s := startCluster(t, seed, 1, 2)
+		l := &load{simulation: s, kinds: []*kind{{name: "objects", workload: newObjectLoad(s)}}}
+		for range 3 {
+			l.kinds = append(l.kinds, &kind{name: "generators", workload: generatorLoad{s}})
+		}
+		r := newRandom(seed, 0)
+		for range 20 {
+			l.awaitHealthy()
+			l.burst()
+			l.burst()
+			repair := func() {}
+			if r.intN(3) > 0 {
+				repair = cutAll(l, nil, r)
+				time.Sleep(r.between(0, 3*time.Second))
+				l.burst()
+			}
+			victim := pick(r, l.all())
+			l.printf("daemon crash of %s", victim.name)
+			victim.crashDaemon()
+			time.Sleep(r.between(0, 10*time.Second))
+			l.burst()
+			repair()
+			l.running.Wait()
+		}
+		l.printf("%s", l.finish())
+	})
+}
+
+func TestAMissingItemIsAnError(t *testing.T) {
+	scenario(t, 1, 0, func(t *testing.T, l *load) {
+		check(l.founder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			for _, missing := range []int{1, 4, itemCount - 1} {
+				items := c.Function("work", "items").Items(ctx, 1, missing)
+				if err := (generatorLoad{l.simulation}).expectItems(ctx, items, 1, 0); yr.CodeOf(err) != yr.Communication {
+					l.violationf("without item %d, the generator has ended with %v", missing, err)
+				}
+			}
+			return nil
+		}))
+	})
 }
 
 func endWorkers(n *node) {

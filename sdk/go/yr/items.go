@@ -6,6 +6,7 @@ import (
 	"iter"
 	"runtime"
 
+	"yr/pkg/portable"
 	"yr/pkg/wire"
 	core "yr/pkg/yr"
 )
@@ -97,6 +98,7 @@ func (it *Items) Next(ctx context.Context) (*Ref, error) {
 		os.mu.Lock()
 		over := isClosed(it.o.ready) // read before the queue, because all items arrive before the result
 		o, acked := os.take(it.o)
+		hasGap := it.o.items.hasGap
 		var more chan struct{}
 		if o == nil && !over {
 			more = it.o.items.awaited()
@@ -108,6 +110,9 @@ func (it *Items) Next(ctx context.Context) (*Ref, error) {
 				it.c.session.Send(0, func(dst []byte) []byte { return wire.AppendTaken(dst, it.o.id, acked) })
 			}
 			return newRef(it.c, o), nil
+		case hasGap:
+			it.Close()
+			return nil, core.E(it.o.name, core.Communication, itemsLost)
 		case over:
 			if err := it.o.failure(it.c.session); err != nil {
 				return nil, err
@@ -136,6 +141,18 @@ type itemQueue struct {
 	bytes    int           // size of the consumed items that are not acknowledged yet
 	more     chan struct{} // closed and removed when an item comes; nil: nobody waits
 	closed   bool
+	hasGap   bool // the item after those in the queue will never come
+}
+
+// itemsLost says why a generator has a gap. A worker repeats only those items for a restarted daemon that it still has.
+const itemsLost = "items of the generator were lost with a node's daemon; call it again"
+
+// noteResult compares the received items with their number in the call's result.
+func (g *itemQueue) noteResult(v *wire.Value) {
+	var count uint64
+	if v.Kind == wire.Inline && portable.DecodeSerialized(v.Data, &count, nil) == nil && count > g.received && !g.closed {
+		g.hasGap = true
+	}
 }
 
 func (g *itemQueue) awaited() chan struct{} {
@@ -182,11 +199,16 @@ func (os *objects) item(body []byte) {
 	if index < g.received {
 		return // a duplicate from a restarted daemon
 	}
+	g.hasGap = g.hasGap || index > g.received
 	g.received = index + 1
 	o := &object{id: id.Return(int(index) + 1), name: call.name, epoch: os.epoch, ready: make(chan struct{}), refs: 1} //nolint:gosec // as above
 	os.held[o.id] = o
+	if g.more != nil {
+		close(g.more)
+		g.more = nil
+	}
 	switch {
-	case v.Kind == wire.Failed, g.closed: // the call's result says why, and comes next
+	case v.Kind == wire.Failed, g.closed, g.hasGap: // after a failed item, the call's result says why
 		os.unref(o)
 		return
 	case v.Kind != wire.Away:
@@ -194,10 +216,6 @@ func (os *objects) item(body []byte) {
 		os.settle(o, &v)
 	}
 	g.queue = append(g.queue, o)
-	if g.more != nil {
-		close(g.more)
-		g.more = nil
-	}
 }
 
 // abandon releases a generator and its unconsumed items.
@@ -245,7 +263,7 @@ func (r *idRanges) acquire() uint64 {
 func (r *idRanges) release(call core.ID, g *itemQueue) {
 	end := (call.Seq()/rangeSize + 1) * rangeSize
 	first := call.Seq() + g.received + 1
-	if g.closed {
+	if g.closed || g.hasGap {
 		first += rangeGap
 	}
 	if first+wire.MaxItems < end {

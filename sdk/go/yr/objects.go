@@ -121,6 +121,9 @@ func (os *objects) result(h wire.Header, body []byte) {
 		os.mu.Unlock()
 		return
 	}
+	if o.items != nil && len(values) > 0 {
+		o.items.noteResult(&values[0])
+	}
 	stop := os.ended(o)
 	switch {
 	case len(values) > 0 && values[0].Kind == wire.Failed && o.cause != nil:

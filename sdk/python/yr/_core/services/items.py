@@ -7,9 +7,12 @@ was not taken, and the reference to the call, which tells the agent that nobody 
 
 from __future__ import annotations
 
+import io
+import pickle
 from collections import deque
 from typing import TYPE_CHECKING, Any, Callable
 
+from yr._core.encoding import portable, serialization
 from yr._core.process.references import AWAY, Callback
 from yr._core.protocol import wire
 from yr._core.protocol.wire import Failure, Place
@@ -67,8 +70,7 @@ class Items:
         if index < self.received:
             return  # a restarted daemon says it again
         if index > self.received and not self._failed:
-            text = f"items {self.received} to {index - 1} of {self.id.decode()} were lost with the node's daemon"
-            value, contains = Failure(LOST, False, text.encode()), []
+            value, contains = self._loss(index), []
         self.received = index + 1
         self._values[id] = AWAY if value is wire.ELSEWHERE else value
         if contains:
@@ -142,7 +144,7 @@ class Items:
 
     def exhausted(self) -> bool:
         """Return whether :meth:`next` would return None at once."""
-        outcome = self._values.get(self.id)
+        outcome = self._outcome()
         return outcome is not None and not self._refs and (self._failed or not isinstance(outcome, Failure))
 
     def abandon(self) -> None:
@@ -164,6 +166,17 @@ class Items:
                 self._session.send(wire.taken(self.id, self._taken))
         return ref
 
+    def _outcome(self) -> Any:
+        """Return the call's result, None before its end, or an error if its last items have not arrived."""
+        outcome = self._values.get(self.id)
+        if type(outcome) is bytes and (count := _count_in(outcome)) > self.received:
+            outcome = self._values[self.id] = self._loss(count)
+        return outcome
+
+    def _loss(self, below: int) -> Failure:
+        text = f"items {self.received} to {below - 1} of {self.id.decode()} were lost with the node's daemon"
+        return Failure(LOST, False, text.encode())
+
     def _over(self) -> bool:
         return self._values.get(self.id) is not None
 
@@ -173,7 +186,7 @@ class Items:
 
     def _end(self) -> ObjectRef | None:
         """The call has ended. If nobody said why as an item, the connection is gone."""
-        outcome = self._values.get(self.id)
+        outcome = self._outcome()
         if self._failed or not isinstance(outcome, Failure):
             return None
         self._failed = True
@@ -188,6 +201,21 @@ class Items:
     def _wake(self) -> None:
         while self._sleepers:
             self._sleepers.pop()()
+
+
+class _EndReader(pickle.Unpickler):
+    """Reads the result of a Python generator as its number of items."""
+
+    def find_class(self, module: str, name: str) -> Callable[..., int]:
+        return lambda count, *_: count
+
+
+def _count_in(result: bytes) -> int:
+    """Return the number of items that a generator's result reports."""
+    body = result[serialization.HEAD_LEN :]
+    if result.startswith(serialization.PLAIN_PICKLE):
+        return _EndReader(io.BytesIO(body)).load()
+    return portable.loads(body)
 
 
 def item_id(call: bytes, index: int) -> bytes:
