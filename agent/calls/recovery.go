@@ -17,6 +17,8 @@ type report struct {
 	result *outcome
 	items  []outcome
 	taken  uint64
+
+	workerExited bool // a worker has ended since it reported that it runs the call
 }
 
 // outcome is a result or an item.
@@ -75,11 +77,15 @@ func (t *Table) recover(c *Call) bool {
 			c.yield(item.index, &item.values[0], item.maker)
 		}
 	}
-	if r.result != nil {
+	switch {
+	case r.result != nil:
 		c.Complete(r.result.values, r.result.maker)
-	} else if r.worker != nil {
+	case r.worker != nil:
 		c.held = t.objects.HoldAll(c.deps)
 		c.adopt(r.worker)
+	case r.workerExited && !c.spendRetry():
+		c.Failf(yr.WorkerLost, "its worker ended while it ran, just after a restart of the node's daemon; "+
+			"set %s if it may run twice", c.RetryOption())
 	}
 	return c.state >= Running
 }
@@ -98,6 +104,15 @@ func (t *Table) ReportRunning(id yr.ID, w Worker) {
 		c.adopt(w)
 	} else {
 		t.reportOf(id).worker = w
+	}
+}
+
+// ReportExited takes the end of a worker, so that it is not given the calls that it has reported.
+func (t *Table) ReportExited(w Worker) {
+	for _, r := range t.reports {
+		if r.worker == w {
+			r.worker, r.workerExited = nil, true
+		}
 	}
 }
 

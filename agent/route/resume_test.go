@@ -148,6 +148,29 @@ func TestARunningCallGoesOnOverARestart(t *testing.T) {
 	})
 }
 
+func TestAWorkerEndsBetweenItsReturnAndThatOfItsCaller(t *testing.T) {
+	for retries, want := range map[uint32]yr.Code{0: yr.WorkerLost, 1: yr.OK} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode(t, cores(1))
+			d := n.driver(&wirepb.Hello{})
+			options := &wirepb.Options{Cpu: 1000, RetryTimes: retries}
+			f := d.define(options)
+			running := d.call(f, "hold")
+			w := n.heldWorker()
+			n.crash(d)
+			time.Sleep(time.Second)
+			n.exit(w, w.id, "exit code 3")
+			time.Sleep(time.Second)
+			d.resume(nil, append(defineFrame(f, options),
+				wire.AppendCall(nil, wire.Resent, &wire.Call{ID: running, Target: f, Returns: 1, Args: []byte("hold")})...))
+			if retries > 0 {
+				n.release("again")
+			}
+			require.Equal(t, want, d.result(running).code)
+		})
+	}
+}
+
 func TestAResultThatNobodyGotIsSentAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, cores(1))

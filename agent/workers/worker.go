@@ -403,6 +403,7 @@ func (w *Worker) exited(e Exit) {
 	e.started, e.known = w.process.progress()
 	t.opt.Capacity.Release(&w.Claim)
 	e.Unanswered = append(w.adoptedCalls(), w.takeAfter(0)...)
+	t.opt.Calls.ReportExited(w)
 	w.owner.WorkerExited(w, e)
 	w.Job.TryFinish()
 }
