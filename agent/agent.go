@@ -224,9 +224,9 @@ func New(opt Options) *Agent {
 		Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
 		SecondHolder: opt.SecondHolder, Persistence: opt.Persistence,
 		Sessions:  opt.Store.Shares().Meter(quota.Sessions, share.Fixed(descriptors.AtMostHalf(opt.MaxSessions))),
-		WorkerLog: workerLog{&a.sessions, opt.Log},
-		Remember:  func(node yr.Node) { a.sessions.remember(node) },
-		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace, DiskShares: opt.DiskShares,
+		WorkerLog: workerLog{&a.sessions, poolWorkerPrefix, opt.Log}, InstanceLog: workerLog{&a.sessions, instanceWorkerPrefix, opt.Log},
+		Remember: func(node yr.Node) { a.sessions.remember(node) },
+		Log:      opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace, DiskShares: opt.DiskShares,
 		MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 		HandOverKeys: opt.HandOverKeys, FinishedCalls: opt.FinishedCalls, Places: opt.Places,
 	})

@@ -44,22 +44,22 @@ type node struct {
 	connect func() (net.Conn, error)
 	socket  string // of a benchmark
 
-	name      yr.Node
-	tag       yr.Tag
-	cluster   route.Cluster
-	lab       *lab
-	kept      *kept
-	disk      *store.Disk
-	spillDir  string
-	diskSize  uint64
-	registry  names.Registry
-	names     *daemonsNames     // the same, for the present daemon
-	second    secondlevel.Level // of keys, from the next daemon on
-	resources yr.Resources
-	devices   map[string][]int
-	quotas    *quota.Ledger
-	serving   sync.WaitGroup
-	workerLog workerLog
+	name                   yr.Node
+	tag                    yr.Tag
+	cluster                route.Cluster
+	lab                    *lab
+	kept                   *kept
+	disk                   *store.Disk
+	spillDir               string
+	diskSize               uint64
+	registry               names.Registry
+	names                  *daemonsNames     // the same, for the present daemon
+	second                 secondlevel.Level // of keys, from the next daemon on
+	resources              yr.Resources
+	devices                map[string][]int
+	quotas                 *quota.Ledger
+	serving                sync.WaitGroup
+	workerLog, instanceLog workerLog
 
 	resumeDelay atomic.Int64 // before a worker connects to the next daemon
 	exitDelay   atomic.Int64 // between the end of a worker's connection and its exit
@@ -148,7 +148,8 @@ func (n *node) newRouter() *route.Router {
 		Places: n.places[:],
 		Node:   n.name, Tag: n.tag, Cluster: n.cluster, NodeIP: "127.0.0.1", Version: "test", LogDir: "logs", Resources: n.resources,
 		Store: n.store, Disk: n.disk, Second: n.second, Launcher: n, Registry: n.names, Log: zerolog.Nop(), Grace: time.Second,
-		MaxPriority: 10, Preemption: true, Keeper: n.keeper, WorkerLog: &n.workerLog, Devices: n.devices, Quotas: n.quotas,
+		MaxPriority: 10, Preemption: true, Keeper: n.keeper, WorkerLog: &n.workerLog, InstanceLog: &n.instanceLog,
+		Devices: n.devices, Quotas: n.quotas,
 		Sign: func(string) string { return "signed" },
 	})
 }

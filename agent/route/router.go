@@ -93,7 +93,8 @@ type Options struct {
 	StreamSpace *space.Disk  // the disk of StreamDir; may be nil
 	DiskShares  *share.Meter // of that disk; may be nil
 
-	WorkerLog  workers.Log   // may be nil
+	WorkerLog, InstanceLog workers.Log // see workers.Options
+
 	Remember   func(yr.Node) // records a peer for the next daemon; must not block, may be nil
 	Grace      time.Duration // for shutdown hooks that name no time of their own
 	MaxWorkers int           // 0: DefaultMaxWorkers
@@ -170,7 +171,8 @@ func New(opt Options) *Router {
 	r.workers = workers.New(r.loop, workers.Options{
 		Peers: r.peers, Objects: r.objects, Capacity: r.capacity, Jobs: r.jobs, Calls: r.calls,
 		Launcher: opt.Launcher, Cluster: opt.Cluster, Measures: opt.Measures, Log: opt.WorkerLog,
-		NodeIP: opt.NodeIP, LogDir: opt.LogDir, Grace: opt.Grace, MaxWorkers: cmp.Or(opt.MaxWorkers, DefaultMaxWorkers(opt.Resources)),
+		InstanceLog: opt.InstanceLog,
+		NodeIP:      opt.NodeIP, LogDir: opt.LogDir, Grace: opt.Grace, MaxWorkers: cmp.Or(opt.MaxWorkers, DefaultMaxWorkers(opt.Resources)),
 	})
 	r.instances = instances.New(r.loop, instances.Options{
 		Peers: r.peers, Objects: r.objects, Capacity: r.capacity, Jobs: r.jobs, Calls: r.calls, Workers: r.workers,

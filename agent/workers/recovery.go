@@ -94,6 +94,9 @@ func (t *Table) BeginRecovery(survivors []launch.Survivor) {
 	if t.opt.Log != nil {
 		t.unreported = t.opt.Log.Workers()
 	}
+	if t.opt.InstanceLog != nil {
+		t.expected = t.opt.InstanceLog.Workers()
+	}
 }
 
 // Awaited is the number of survivors that have not reconnected.
@@ -133,7 +136,10 @@ func (t *Table) EndRecovery() (lost map[yr.Job]yr.ID) {
 		lost[job] = worker
 		t.opt.Log.Remove(worker, job)
 	}
-	t.unreported = nil
+	for worker, job := range t.expected {
+		t.opt.InstanceLog.Remove(worker, job)
+	}
+	t.unreported, t.expected = nil, nil
 	for _, p := range t.pools {
 		p.wake()
 	}
@@ -284,10 +290,14 @@ func (p *relayedProcess) running() (ids [][]byte) {
 // HandleKept takes a worker that a peer has run for the previous daemon.
 func (t *Table) HandleKept(host *peers.Peer, m *wirepb.KeptWorker, instances Instances) error {
 	request := m.GetHire()
-	if id, _ := yr.ParseID(string(request.GetWorkerId())); t.workers[id] != nil {
+	id, _ := yr.ParseID(string(request.GetWorkerId()))
+	if t.workers[id] != nil {
 		return nil // the peer's previous daemon has reported it
 	}
-	if !t.loop.Recovering() {
+	_, isExpected := t.expected[id]
+	delete(t.expected, id)
+	wasGivenUp := len(request.GetInstanceId()) > 0 && t.opt.InstanceLog != nil && !isExpected
+	if wasGivenUp || !t.loop.Recovering() {
 		host.Send(wire.Dismiss, 0, &wirepb.Dismiss{Number: request.GetNumber(), Reason: "the node that it ran for has forgotten it"})
 		return nil
 	}

@@ -45,8 +45,15 @@ func (t *Table) requestRemote(host *peers.Peer, w *Worker) {
 	p := &remoteProcess{w: w, host: host}
 	w.process, p.number = p, t.shared.Of(host).remote.Add(p, w.Need, t.loop.Now())
 	t.remotes++
+	if w.inInstanceLog() {
+		t.opt.InstanceLog.Add(w.ID, w.Job.ID)
+	}
 	w.Job.Involve(host)
 	host.Send(wire.Hire, 0, w.request(p.number))
+}
+
+func (w *Worker) inInstanceLog() bool {
+	return w.table.opt.InstanceLog != nil && w.isRemote() && !w.Instance.IsZero()
 }
 
 // request describes a worker to the node that runs it.

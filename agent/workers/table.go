@@ -54,8 +54,7 @@ type Measures interface {
 	Gone(worker yr.ID)
 }
 
-// Log keeps, over a restart of the daemon, the pool workers that may have calls. A call that no worker reports after
-// the restart has not started, provided that all these workers report.
+// Log keeps a set of workers over a restart of the daemon.
 type Log interface {
 	Add(worker yr.ID, job yr.Job)
 	Remove(worker yr.ID, job yr.Job)
@@ -72,7 +71,13 @@ type Options struct {
 	Launcher Launcher
 	Cluster  Cluster  // nil on a standalone node
 	Measures Measures // may be nil
-	Log      Log      // may be nil
+
+	// Log has the pool workers that may have calls. A call that no worker reports after a restart has not started,
+	// provided that all these workers report. It may be nil.
+	Log Log
+	// InstanceLog has the workers of this node's instances that run on peers. A peer that was unreachable may report
+	// another one, whose instance has since been restarted or ended. It may be nil.
+	InstanceLog Log
 
 	NodeIP     string
 	LogDir     string
@@ -103,6 +108,7 @@ type Table struct {
 
 	survivors  map[yr.ID]*survivor // during recovery: the processes that have not reconnected
 	unreported map[yr.ID]yr.Job    // during recovery: the logged workers that have not reported their calls
+	expected   map[yr.ID]yr.Job    // during recovery: the workers of InstanceLog that no peer has reported
 
 	started, lost uint64
 }

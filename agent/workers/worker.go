@@ -179,6 +179,9 @@ func (t *Table) remove(w *Worker) {
 	if w.isRemote() {
 		t.remotes--
 	}
+	if w.inInstanceLog() {
+		t.opt.InstanceLog.Remove(w.ID, w.Job.ID)
+	}
 	w.countInJob(-1)
 }
 

@@ -6,6 +6,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -246,4 +247,49 @@ func (r *recoverable) createDetached(ctx context.Context, home *node) {
 		r.handle, err = c.Class("recoverable", "Visitor").With(options).Create(ctx, r.number)
 		return err
 	}))
+}
+
+// The order to stop the first worker is lost with the daemon of the instance's home, while that worker's node is away.
+func TestAWorkerThatWasGivenUpDoesNotGetItsInstanceBack(t *testing.T) {
+	for name, row := range map[string]struct {
+		cordoned, late int // indexes of nodes
+		terminated     bool
+	}{
+		"the_successor_is_at_home":    {cordoned: 2, late: 1},
+		"the_successor_reports_first": {cordoned: 0, late: 1},
+		"the_successor_reports_last":  {cordoned: 0, late: 2},
+		"the_instance_has_ended":      {cordoned: 0, late: 1, terminated: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				nodes, instances, r := l.all(), &instanceLoad{simulation: l.simulation}, &recoverable{}
+				check(l.founder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
+					options := near(nodes[1])
+					options.RecoverRetryTimes = 5
+					r.handle, err = c.Class("recoverable", "Visitor").With(options).Create(ctx, r.number)
+					check(err)
+					check(instances.visit(ctx, r, r.handle, 1))
+					l.operate(l.anyNode, http.MethodPost, "/yr/v1/nodes/"+string(nodes[row.cordoned].name)+"/cordon")
+					heal := partition(true, true)(l, nodes[1], nil)
+					nodes[1].crashDaemon()
+					check(instances.visit(ctx, r, r.handle, 2))
+					if row.terminated {
+						check(r.handle.Terminate(ctx))
+					}
+
+					time.AfterFunc(2*time.Second, partition(true, true)(l, nodes[row.late], nil))
+					l.founder.crashDaemon()
+					heal()
+					time.Sleep(10 * time.Second)
+					if !row.terminated {
+						check(instances.visit(ctx, r, r.handle, 3))
+					}
+					if left := len(nodes[1].current().parent.liveWorkers()); left > 0 || !row.terminated && r.newest.Count != 2 {
+						l.violationf("the first node has %d workers, and the last call has returned %+v", left, r.newest)
+					}
+					return nil
+				}))
+			})
+		})
+	}
 }
