@@ -209,7 +209,7 @@ func (c *client) ask(m *member, a action, end func(output string, code yr.Code))
 		return outcomes[0].Code
 	}
 	switch a.op {
-	case "increment", "swap", "ttl", "list":
+	case "increment", "swap", "ttl", "list", "exist":
 		c.askState(m, a, end)
 	case "get":
 		m.Get(&keys.Get{Session: c.session, Keys: key}, func(found []keys.Found) {

@@ -174,8 +174,8 @@ func (n *Node) run(a *asked) {
 		return
 	}
 	n.replicas.promise.forget()
-	remembered := n.cluster != nil
-	if remembered {
+	remembered := n.cluster != nil && !onlyReads(a.What)
+	if n.cluster != nil {
 		n.replicas.once.of(a.from.tag).settled = a.Settled
 	}
 	t := terms{

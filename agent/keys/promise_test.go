@@ -139,6 +139,28 @@ func TestAWriteThatIsAskedAgainHappensOnce(t *testing.T) {
 	want(t, "value", w.read(w.homeOf("k"), "k"), "next")
 }
 
+// The home answers both requests, but the reader's link ends before the responses arrive.
+func TestAReadThatIsAskedAgainIsAnsweredAgain(t *testing.T) {
+	w := quiet(t, 1, 3)
+	home, reader := w.homeOf("k"), w.others("k")[0]
+	w.write(home, "k", "value", yr.Causal)
+	w.run(100 * time.Millisecond)
+	home.link(reader).cut = w.now.Add(time.Second)
+	var sizes []uint64
+	reader.act(reader.life, func() {
+		reader.Stat("", []byte("k"), func(s *keys.Stat, _ error) { sizes = append(sizes, s.Size) })
+		reader.Names(&keys.Names{What: keys.Exist, Keys: list("k")}, func(outcomes []keys.Outcome, _ error) {
+			for _, o := range outcomes {
+				sizes = append(sizes, o.Number)
+			}
+		})
+	})
+	w.run(100 * time.Millisecond)
+	reader.act(reader.life, func() { reader.NodeLost(home.id, false) })
+	w.run(10 * time.Second)
+	want(t, "sizes", fmt.Sprint(sizes), "[5 5]")
+}
+
 // TestReadersSeeTheWritesOfAWriterInOrder holds for PRAM keys too, whatever happens.
 func TestReadersSeeTheWritesOfAWriterInOrder(t *testing.T) {
 	seeds.Run(t, 12, func(t *testing.T, seed uint64) {

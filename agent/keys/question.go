@@ -167,6 +167,11 @@ func changes(what uint8) bool {
 	return false
 }
 
+// onlyReads reports whether a repeated request must run again. once.go remembers that a request has run, but not its response.
+func onlyReads(what uint8) bool {
+	return what == askStat || what == uint8(Exist) || what == uint8(References)
+}
+
 // pose sends a question out.
 func (as *asking) pose(q *question) {
 	if q.left == 0 {
@@ -439,6 +444,8 @@ func (as *asking) hear(p *part, i, said *wire.KeyItem, told bool) {
 		f := Found{Code: code, Binding: bindingOf(&r)}
 		as.hot.borrow(p, i.Key, &f, said)
 		q.found[i.Index] = f
+	case p.What == askStat && !told: // a home of 0.5.0 says nothing to a repeated request
+		q.outcomes = append(q.outcomes, Outcome{Index: int(i.Index), Code: yr.Communication})
 	case p.What == askStat && code == yr.OK:
 		q.items = append(q.items, wire.AppendKeyItem(nil, said)...)
 	case !told, p.What == askSet && code == yr.OK:

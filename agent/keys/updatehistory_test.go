@@ -6,6 +6,7 @@ package keys_test
 // knows from a value whether its key expires.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -31,11 +32,13 @@ func (c *client) withUpdates(a action) action {
 		a.op, a.value = "swap", c.lastRead[a.key]+">-"+a.value
 	case n < 80:
 		a.op, a.value = "swap", c.lastRead[a.key]+">"
+	case n < 110:
+		a.op = "exist"
 	}
 	return a
 }
 
-func (a action) isRead() bool { return a.op == "get" || a.op == "ttl" || a.op == "list" }
+func (a action) isRead() bool { return slices.Contains([]string{"get", "ttl", "list", "exist"}, a.op) }
 
 // applyTo is the model: the state after an action of this file, and the action's output.
 func (a action) applyTo(state string) (after, output string, ok bool) {
@@ -50,7 +53,7 @@ func (a action) applyTo(state string) (after, output string, ok bool) {
 		return state, "false", true
 	case "ttl":
 		return state, fmt.Sprint(state != "", strings.HasPrefix(state, "-")), true
-	case "list":
+	case "list", "exist":
 		return state, strconv.FormatBool(state != ""), true
 	}
 	return "", "", false
@@ -73,7 +76,12 @@ func (c *client) askState(m *member, a action, end func(output string, code yr.C
 			if yr.CodeOf(err) == yr.ObjectNotFound {
 				err = nil
 			}
-			end(fmt.Sprint(s != nil, s != nil && !s.Expires.IsZero()), yr.CodeOf(err))
+			end(fmt.Sprint(s != nil && s.Version > 0, s != nil && !s.Expires.IsZero()), yr.CodeOf(err))
+		})
+	case "exist":
+		m.Names(&keys.Names{What: keys.Exist, Session: c.session, Keys: [][]byte{key}}, func(outcomes []keys.Outcome, err error) {
+			o := append(outcomes, keys.Outcome{})[0] // an absent key has no outcome
+			end(fmt.Sprint(o.Number > 0), cmp.Or(o.Code, yr.CodeOf(err)))
 		})
 	case "list":
 		m.List(&keys.List{Prefix: key, Limit: 10_000}, func(listed []keys.Listed, _ uint64, err error) {
