@@ -128,6 +128,7 @@ func crashDaemon(_ *load, n *node, _ *random) func() {
 func crashWorkers(_ *load, n *node, _ *random) func() {
 	for _, w := range n.current().parent.liveWorkers() {
 		w.cancel()
+		w.setPaused(false) // a killed process closes its connection even if it was paused
 	}
 	return nil
 }

@@ -135,38 +135,6 @@ func describeDifference(got, want []byte) string {
 	return fmt.Sprintf("%d bytes instead of %d, and from byte %d on %.16x", len(got), len(want), at, got[at:])
 }
 
-// TestFaults has few generators under way at a crash. The objects make a node short of memory, so that its workers
-// return slabs with items that they would have to repeat.
-func TestGeneratorsThroughManyCrashes(t *testing.T) {
-	simulateSeeds(t, 1, func(t *testing.T, seed uint64) {
-		s := startCluster(t, seed, 1, 2)
-		l := &load{simulation: s, kinds: []*kind{{name: "objects", workload: newObjectLoad(s)}}}
-		for range 3 {
-			l.kinds = append(l.kinds, &kind{name: "generators", workload: generatorLoad{s}})
-		}
-		r := newRandom(seed, 0)
-		for range 20 {
-			l.awaitHealthy()
-			l.burst()
-			l.burst()
-			repair := func() {}
-			if r.intN(3) > 0 {
-				repair = cutAll(l, nil, r)
-				time.Sleep(r.between(0, 3*time.Second))
-				l.burst()
-			}
-			victim := pick(r, l.all())
-			l.printf("daemon crash of %s", victim.name)
-			victim.crashDaemon()
-			time.Sleep(r.between(0, 10*time.Second))
-			l.burst()
-			repair()
-			l.running.Wait()
-		}
-		l.printf("%s", l.finish())
-	})
-}
-
 func TestAMissingItemIsAnError(t *testing.T) {
 	scenario(t, 1, 0, func(t *testing.T, l *load) {
 		check(l.founder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {

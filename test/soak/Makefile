@@ -15,8 +15,8 @@ else
 seeded = YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,$(1))) CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0
 
 .PHONY: soak-faults
-soak-faults: ## the default: keys, durable, sim, mixed, trees and operator, each also after a failure of the one before
-	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-mixed soak-trees soak-operator
+soak-faults: ## the default: keys, durable, sim, crashes, mixed, trees and operator, each also after a failure of the one before
+	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-crashes soak-mixed soak-trees soak-operator
 
 .PHONY: soak-calls
 soak-calls: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
@@ -42,6 +42,10 @@ soak-durable: setup ## records: a history under 1000 faults (FAULTS=n SEED=n) mu
 .PHONY: soak-sim
 soak-sim: setup ## whole clusters, simulated under 2000 faults, 25 for each seed (FAULTS=n SEED=n)
 	$(call seeded,$$((($(or $(FAULTS),2000) + 24) / 25))) -v ./test/sim -run TestFaults
+
+.PHONY: soak-crashes
+soak-crashes: setup ## simulated daemons that crash during outages, recoveries and a lack of memory, with 20 seeds (SEEDS=n SEED=n)
+	$(call seeded,$(or $(SEEDS),20)) -v ./test/sim -run TestManyCrashes
 
 .PHONY: soak-mixed
 soak-mixed: build sdks $(RELEASED) ## programs that mix all features on real nodes under faults, with 4 seeds (SEEDS=n SEED=n YR_SOAK_SECONDS=120)
