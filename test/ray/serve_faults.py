@@ -47,7 +47,7 @@ serve.run(Front.bind(Back.bind()))
 def until(condition: Callable[[], object]) -> None:
     deadline = time.monotonic() + 240
     while not condition():
-        assert time.monotonic() < deadline, state.list_actors()
+        assert time.monotonic() < deadline, (state.list_actors(), state.list_placement_groups(), answers())
         time.sleep(0.5)
 
 
