@@ -32,7 +32,8 @@ func (l workerLog) path(worker yr.ID, job yr.Job) string {
 
 func (l workerLog) Add(worker yr.ID, job yr.Job) {
 	if err := os.WriteFile(l.path(worker, job), nil, 0o600); err != nil {
-		l.log.Warn().Err(err).Msg("a worker could not be noted; after a crash of the daemon, its call may run twice or its instance be lost")
+		l.log.Warn().Err(err).
+			Msg("a worker could not be noted; after a crash of the daemon, its call may run twice or its instance be lost")
 	}
 }
 
