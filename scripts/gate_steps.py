@@ -140,8 +140,9 @@ def stages() -> list[Stage]:
             (7, make("test-cgroup2", read_pytest, needs=[*BUILD, *setup("containers", "qemu")])),  # measured
             (6, make("test-containers", read_pytest, needs=containers).with_last_release()),  # measured
             (6, places),
+            (2, make("soak-crashes", read_go_text, "SEEDS=10")),
             (3, make("soak-operator", read_go_text, "SEEDS=2")),  # measured
-            (21, make("test-llm", read_pytest, needs=[*BUILD, *setup("llm")])),  # measured
+            (18, make("test-llm", read_pytest, needs=[*BUILD, *setup("llm")])),  # measured
             (5, make("test-devices", read_pytest_runs, needs=[*cpp, *setup("nixl")]).with_last_release()),  # measured
         ),
     ]

@@ -164,6 +164,7 @@ func TestAWorkerEndsBetweenItsReturnAndThatOfItsCaller(t *testing.T) {
 			d.resume(nil, append(defineFrame(f, options),
 				wire.AppendCall(nil, wire.Resent, &wire.Call{ID: running, Target: f, Returns: 1, Args: []byte("hold")})...))
 			if retries > 0 {
+				n.untilHeld()
 				n.release("again")
 			}
 			require.Equal(t, want, d.result(running).code)
