@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -186,6 +187,12 @@ func (m member) Open(ctx context.Context) error {
 	d.waiting.waitingFor.Store(new(func() string {
 		if reason := d.client.Unreachable(); reason != "" {
 			return "a connection from the leader: " + reason
+		}
+		if d.leaderService != nil {
+			if left := d.leaderService.TimeWaitLeft(); left > 0 {
+				return fmt.Sprintf("a node that knows how long this master was down; "+
+					"without one, the start goes on in %v", left.Round(time.Second))
+			}
 		}
 		states, anyReachable := d.client.MasterStates()
 		if anyReachable {

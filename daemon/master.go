@@ -86,6 +86,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 		Leader: m.cluster.Leader(), Nodes: m.cluster.Nodes(), Names: m.cluster.Names(), Slots: m.cluster.Slots(),
 		Timeouts: d.plan.Settings.Timeouts, Facts: m.cluster.Facts(), Clock: d.clock, Checkpoints: m.cluster.Facts(),
 		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Runs: d.runs, Probe: d.peers.Probe, Log: log,
+		StartTimeout: s.StartTimeout,
 	})
 	m.rpc, m.store = grpc.NewServer(grpc.StaticStreamWindowSize(master.Window), grpc.StaticConnWindowSize(master.Window)), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
 	m.service.Attach(m.rpc)

@@ -53,6 +53,9 @@ type Options struct {
 
 	Clock       *clustertime.Clock // shared with this node's client; nil: one of its own
 	Checkpoints Checkpoints        // nil: a leader that was never told the time begins at its wall clock
+	// StartTimeout is how long this master's own node tries to register. The wait for the cluster time takes at most
+	// half of it, so that the start does not fail when another member stays absent.
+	StartTimeout time.Duration
 
 	Facts Facts // nil: the cluster has no edition
 	Pools Pools // nil: the cluster has none, and shows no demand

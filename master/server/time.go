@@ -18,9 +18,12 @@ import (
 const (
 	// checkpointEvery bounds how far the time goes back if all machines reboot.
 	checkpointEvery = 30 * time.Second
-	// catchUpFor is how long a leader whose time may be behind waits for a node that has kept running. Such a node
-	// gives up its connection to the rebooted machine after three searches of a second, and may take one more to connect.
-	catchUpFor = 4 * time.Second
+	// shortestCatchUp is how long a leader whose time may be behind waits at least for a node that has kept running.
+	// Such a node gives up its connection to the rebooted machine after three searches of a second, and may take one
+	// more to connect.
+	shortestCatchUp = 4 * time.Second
+	// longestCatchUp is for a machine whose network starts after its daemon.
+	longestCatchUp = 30 * time.Second
 	// timeRelease is the first release that knows the cluster time.
 	timeRelease = "0.5"
 )
@@ -51,9 +54,19 @@ func (s *Server) resumeTime(ctx context.Context, r *reign, nodes []cluster.NodeR
 		}
 	}
 	if len(r.mayKnowTime) > 0 {
-		r.catchUpUntil = time.Now().Add(catchUpFor)
+		r.catchUpUntil = time.Now().Add(min(max(s.options.StartTimeout/2, shortestCatchUp), longestCatchUp))
 	}
 	return nil
+}
+
+// TimeWaitLeft returns how much longer this master may wait for a node that knows the cluster time, or 0.
+func (s *Server) TimeWaitLeft() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reign == nil {
+		return 0
+	}
+	return max(time.Until(s.reign.catchUpUntil), 0)
 }
 
 // errRepeatReading makes a client repeat its request, as after a lost response.

@@ -54,22 +54,27 @@ func TestACheckpointThatHasFailedIsStoredRightAfterTheOutage(t *testing.T) {
 	})
 }
 
+// rebootOnlyMaster lets it lead again, from a checkpoint that is 20 s old.
+func (w *world) rebootOnlyMaster(startTimeout time.Duration) {
+	w.kill("m0")
+	w.checkpoints = oldCheckpoint{time.Now().Add(-20 * time.Second)}
+	w.clock, w.startTimeout = new(clustertime.Clock), startTimeout
+	w.start("m0")
+	w.election.set("m0")
+	pass(time.Millisecond)
+}
+
 // heartbeat sends a reading of the cluster time, which is 0 if the node has rebooted too, and returns the leader's.
 type heartbeat func(micros int64) (int64, error)
 
-// afterReboot runs a test when the only master has just begun to lead again, from a checkpoint that is 20 s old.
+// afterReboot runs a test when the only master has just begun to lead again.
 // The test sends the heartbeats of the only other node.
 func afterReboot(t *testing.T, test func(*testing.T, heartbeat, *clustertime.Clock)) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		a := w.join("a")
 		w.net.cable("a", false)
 		defer w.net.cable("a", true)
-		w.kill("m0")
-		w.checkpoints = oldCheckpoint{time.Now().Add(-20 * time.Second)}
-		w.clock = new(clustertime.Clock)
-		w.start("m0")
-		w.election.set("m0")
-		pass(time.Millisecond)
+		w.rebootOnlyMaster(15 * time.Minute)
 		leader := w.direct("m0")
 		test(t, func(micros int64) (int64, error) {
 			request := &masterpb.ReportRequest{Node: "a", Incarnation: a.Incarnation(), TimeUs: micros}
@@ -84,6 +89,7 @@ func TestARebootedLeaderTakesTheTimeOfANodeThatHasKeptRunning(t *testing.T) {
 		"the reading waits briefly":           {0, 50 * time.Millisecond},
 		"the reading waits for a connection":  {0, time.Second},
 		"the node replaces a dead connection": {3500 * time.Millisecond, 0},
+		"the master's network starts late":    {29 * time.Second, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			afterReboot(t, func(t *testing.T, report heartbeat, clock *clustertime.Clock) {
@@ -110,10 +116,27 @@ func TestARebootedLeaderDoesNotWaitWhenNoMemberKnowsTheTime(t *testing.T) {
 	})
 }
 
+func TestTheWaitForAnAbsentNodeEndsBeforeTheStartTimeout(t *testing.T) {
+	for startTimeout, wait := range map[time.Duration]time.Duration{
+		0: 4 * time.Second, 10 * time.Second: 5 * time.Second, 15 * time.Minute: 30 * time.Second,
+	} {
+		inWorld(t, 1, func(t *testing.T, w *world) {
+			w.join("a")
+			w.net.cable("a", false)
+			defer w.net.cable("a", true)
+			w.rebootOnlyMaster(startTimeout)
+			leader := w.masters["m0"].server
+			require.InDelta(t, wait.Seconds(), leader.TimeWaitLeft().Seconds(), 0.01)
+			pass(wait)
+			require.Zero(t, leader.TimeWaitLeft())
+		})
+	}
+}
+
 func TestTheTimeDoesNotGoBackForANodeThatWasCutOffDuringAReboot(t *testing.T) {
 	var own, leaders int64
 	afterReboot(t, func(t *testing.T, report heartbeat, clock *clustertime.Clock) {
-		pass(4500 * time.Millisecond)
+		pass(30500 * time.Millisecond)
 		own = time.Now().UnixMicro()
 		var err error
 		leaders, err = report(own)

@@ -253,18 +253,19 @@ func (s seat) Changes() <-chan struct{} {
 
 // world has masters m0, m1, ... at the addresses of the same names.
 type world struct {
-	t           *testing.T
-	net         *network
-	kv          *inprocess.KV
-	elections   atomic.Int32 // see electingKV
-	afterCommit atomic.Pointer[func()]
-	election    *election
-	checkpoints server.Checkpoints // for the masters that start from now on; may be nil
-	clock       *clustertime.Clock // the same
-	masters     map[string]*masterNode
-	names       []string
-	dead        []string // what OnDead was told
-	deadMu      sync.Mutex
+	t            *testing.T
+	net          *network
+	kv           *inprocess.KV
+	elections    atomic.Int32 // see electingKV
+	afterCommit  atomic.Pointer[func()]
+	election     *election
+	checkpoints  server.Checkpoints // for the masters that start from now on; may be nil
+	clock        *clustertime.Clock // the same
+	startTimeout time.Duration      // the same
+	masters      map[string]*masterNode
+	names        []string
+	dead         []string // what OnDead was told
+	deadMu       sync.Mutex
 }
 
 type masterNode struct {
@@ -321,7 +322,7 @@ func (w *world) start(name string) {
 			defer w.deadMu.Unlock()
 			w.dead = append(w.dead, fmt.Sprintf("%s %d", dead.ID, dead.Incarnation))
 		},
-		Probe: w.probe, Checkpoints: w.checkpoints, Clock: w.clock,
+		Probe: w.probe, Checkpoints: w.checkpoints, Clock: w.clock, StartTimeout: w.startTimeout,
 		Random: rand.New(rand.NewPCG(1, 2)),
 	})
 	m.server.Attach(m.grpc)

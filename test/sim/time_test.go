@@ -35,11 +35,24 @@ func TestTimesToLiveIgnoreWallClocks(t *testing.T) {
 		"the_only_daemon_crashes": {1, 0, 48 * time.Hour, func(l *load) { l.founder.crashDaemon() }, false},
 		"the_only_node_stops":     {1, 0, -48 * time.Hour, func(l *load) { restart((*node).stop, l.founder) }, false},
 		"the_only_master_reboots": {1, 1, 48 * time.Hour, func(l *load) { restart((*node).powerOff, l.founder) }, false},
+		"the_network_of_the_only_master_starts_late": {1, 1, 48 * time.Hour, func(l *load) {
+			reconnect := partition(true, true)(l, l.founder, nil)
+			restart((*node).powerOff, l.founder)
+			time.Sleep(20 * time.Second)
+			reconnect()
+		}, false},
 		"the_leader_changes": {3, 0, 48 * time.Hour, func(l *load) {
 			leader, err := l.leader()
 			check(err)
 			restart((*node).powerOff, leader)
 		}, false},
+		"all_reboot_and_one_starts_late": {1, 1, 48 * time.Hour, func(l *load) {
+			late := l.others(l.founder)[0]
+			late.powerOff()
+			restart((*node).powerOff, l.founder)
+			l.founder.awaitOpen()
+			late.restart()
+		}, true},
 		"all_reboot_ahead":  {1, 1, 48 * time.Hour, rebootAll, true},
 		"all_reboot_behind": {1, 0, -48 * time.Hour, rebootAll, true},
 	} {
