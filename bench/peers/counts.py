@@ -76,7 +76,14 @@ def _operations(target: YrTarget) -> Iterator[Operation]:
     yield Operation("1000 method calls at once", 3, lambda: yr.get([method() for _ in range(1000)]))
 
     length, megabyte = target.function(bodies.length), b"x" * 1_000_000
-    yield Operation("an object of 1 KB for a call", 100, lambda: yr.get(length(yr.put(bytes(1000)))))
+
+    def pass_small_object() -> None:
+        _let_last_frame_arrive()
+        reference = yr.put(bytes(1000))
+        _let_last_frame_arrive()
+        yr.get(length(reference))
+
+    yield Operation("an object of 1 KB for a call", 100, pass_small_object)
     yield Operation("an object of 1 MB for a call", 100, lambda: yr.get(length(yr.put(megabyte))))
     kept: list[Any] = []
     large = megabyte * 20
@@ -104,6 +111,16 @@ def _operations(target: YrTarget) -> Iterator[Operation]:
 
     yield Operation("8 new instances at once", 1, lambda: start(8), retire)
     yield Operation("a new instance and its first call", 3, lambda: start(1), retire)
+
+
+def _let_last_frame_arrive() -> None:
+    """Wait without a system call, so that the machine's speed does not decide whether two frames share a write.
+
+    The SDK holds a frame back if it has written within the last 0.2 ms, which is about the time of one call.
+    """
+    until = time.perf_counter() + 0.0005
+    while time.perf_counter() < until:
+        pass
 
 
 def _stream() -> Callable[[], None]:
