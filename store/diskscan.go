@@ -40,6 +40,16 @@ func (d *Disk) Found(id yr.ID) bool {
 	return ok
 }
 
+// Unclaimed returns the bytes of the blobs that Find would return.
+func (d *Disk) Unclaimed() (size uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, b := range d.found {
+		size += b.spot.Length
+	}
+	return size
+}
+
 // EndRecovery deletes what nobody claimed.
 func (d *Disk) EndRecovery() {
 	d.mu.Lock()

@@ -20,8 +20,18 @@ const maxReserveWait = time.Minute
 
 type admissionHost struct{ t *Table }
 
-func (h admissionHost) Now() time.Time       { return h.t.loop.Now() }
-func (h admissionHost) LastSpill() time.Time { return h.t.spill.LastWrite() }
+func (h admissionHost) Now() time.Time { return h.t.loop.Now() }
+
+// LastSpill counts a recovery as spilling, so no request is refused before the tenants' use of the disk is known.
+func (h admissionHost) LastSpill() time.Time {
+	if h.t.recovered != nil {
+		return h.t.loop.Now()
+	}
+	if last := h.t.spill.LastWrite(); last.After(h.t.recoveredAt) {
+		return last
+	}
+	return h.t.recoveredAt
+}
 
 func (h admissionHost) Limits(tenant yr.Tenant) (capacity, most uint64) {
 	return h.t.Capacity(), uint64(h.t.opt.Store.Meter().Most(tenant)) //nolint:gosec // not negative

@@ -128,7 +128,8 @@ func (t *Table) SpillBytes(ctx context.Context, tenant yr.Tenant, id yr.ID, data
 	if t.opt.Disk == nil {
 		return store.Spot{}, yr.E("spill", yr.DiskFull, "this node does not spill")
 	}
-	if err := t.names.Spilled.Admit(tenant, size); err != nil {
+	// During a recovery, Admit alone would refuse repeated calls, whose former arguments are still on the disk.
+	if err := t.names.Spilled.Admit(tenant, size); err != nil && t.names.Spilled.Room(tenant) < size {
 		return store.Spot{}, yr.Wrap("spill", yr.DiskFull, err)
 	}
 	spot, err := t.opt.Disk.Put(ctx, id, nil, io.NewSectionReader(bytes.NewReader(data), 0, size))

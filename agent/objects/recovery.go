@@ -16,6 +16,9 @@ import (
 func (t *Table) BeginRecovery() {
 	t.recovered = t.names.Join(yr.NewID(), "")
 	t.names.BeginRecovery()
+	if t.opt.Disk != nil {
+		t.names.Spilled.SetUnattributed(int64(t.opt.Disk.Unclaimed())) //nolint:gosec // below 2^63
+	}
 	for _, id := range t.savedObjects(valueRecord) {
 		t.keepDuringRecovery(id)
 	}
@@ -33,6 +36,14 @@ func (t *Table) keepDuringRecovery(id yr.ID) *Object {
 	o := t.Expect(id)
 	t.logError(t.recovered.Retain(id, 1), id, "an object could not be kept during recovery")
 	return o
+}
+
+// recoverTenant lets an object count for the same share as before the restart.
+func (t *Table) recoverTenant(o *Object) {
+	t.Assign(o, t.savedTenant(o.ID)) // this node does not know the tenant of another node's ID
+	if t.opt.TenantOf != nil {
+		t.Assign(o, t.opt.TenantOf(o.ID))
+	}
 }
 
 // ExpectAll names objects whose values this recovery is yet to find.
@@ -128,6 +139,7 @@ func (c *Client) HandleAnnounce(id yr.ID, v *wire.Value) error {
 }
 
 func (t *Table) setAnnounced(o *Object, v *wire.Value) error {
+	t.recoverTenant(o)
 	if o.State != store.Pending {
 		t.recoverCopy(o, v.Place)
 		return nil
@@ -183,6 +195,7 @@ func (t *Table) EndRecovery(absentPIDs []int) {
 	if t.opt.Disk != nil {
 		t.recoverSpilled()
 		t.opt.Disk.EndRecovery()
+		t.names.Spilled.SetUnattributed(0)
 	}
 	t.names.EndRecovery(t.recoverUnclaimed)
 	for _, id := range t.savedObjects(rerunRecord) {
@@ -199,7 +212,7 @@ func (t *Table) EndRecovery(absentPIDs []int) {
 	}
 	t.releaseInherited(held, absentPIDs)
 	t.recovered.End()
-	t.recovered = nil
+	t.recovered, t.recoveredAt = nil, t.loop.Now()
 }
 
 // recoverUnclaimed finds, borrows or fails an object that has neither a value nor an owner when recovery ends.
@@ -235,6 +248,7 @@ func (t *Table) recoverFromMemory(o *Object) bool {
 		t.loop.Log.Warn().Err(err).Stringer("object", o.ID).Msg("the memory of an object has not survived the restart")
 		return false
 	}
+	t.recoverTenant(o)
 	t.logError(t.set(o, &wire.Value{Kind: wire.Placed, Place: place}), o.ID, "an object could not be recovered")
 	return true
 }
@@ -247,6 +261,7 @@ func (t *Table) recoverFromDisk(o *Object) bool {
 	spot, nested, ok := t.opt.Disk.Find(o.ID)
 	if ok {
 		t.keepDuringRecovery(o.ID)
+		t.recoverTenant(o)
 		t.logError(t.setValue(o, spilledValue(spot), nested), o.ID, "a spilled object could not be named")
 		t.notify(o)
 	}

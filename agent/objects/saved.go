@@ -41,6 +41,7 @@ func (t *Table) unsetValue(o *Object) error {
 
 // saveValue saves a small value whole. For a large value it saves the nested references, and whether this node has the
 // primary copy (wire.Placed) or not (wire.Away). The table of places or the disk knows where the bytes are.
+// The tenant follows the value, unless it is the default one.
 func (t *Table) saveValue(o *Object) {
 	if o.State == store.Pending || t.records.has(recordKey{valueRecord, o.ID}) || t.values.IsValue(o) {
 		return
@@ -57,7 +58,21 @@ func (t *Table) saveValue(o *Object) {
 		v = t.Value(o, nil)
 	}
 	v.Contains = pack(o.Contains)
-	t.save(valueRecord, wire.AppendValue(o.ID[:], &v, false))
+	record := wire.AppendValue(o.ID[:], &v, false)
+	if o.Tenant != yr.DefaultTenant {
+		record = append(record, o.Tenant...)
+	}
+	t.save(valueRecord, record)
+}
+
+// savedTenant returns the tenant that saveValue has saved, or "".
+func (t *Table) savedTenant(id yr.ID) yr.Tenant {
+	record := t.records.get(recordKey{valueRecord, id})
+	if record == nil {
+		return ""
+	}
+	_, tenant, _ := wire.DecodeObject(record, new(wire.Value)) // savedValue reports a damaged record
+	return yr.Tenant(tenant)
 }
 
 // Save has the values of some objects survive a crash of the daemon, although no process may report them.

@@ -79,6 +79,8 @@ type Options struct {
 	KeysInMemory bool        // the values of keys are not spilled
 	Cluster      Cluster     // nil on a standalone node
 	Places       []byte      // PlacesSize bytes that survive a crash of the daemon; it may be nil
+	// TenantOf returns the tenant of the session that has made an ID, also before a crash, or "". It may be nil.
+	TenantOf func(yr.ID) yr.Tenant
 }
 
 // Table is the objects of a node.
@@ -102,6 +104,8 @@ type Table struct {
 	kept       *store.Holder[Waiter] // see Keep
 	watched    map[*Object]func()    // see HoldAndWatch
 	recovered  *store.Holder[Waiter] // holds saved and reported objects until their users are back; nil outside recovery
+
+	recoveredAt time.Time // the end of the recovery, or zero
 
 	freeRequests map[yr.ID][]freeRequest
 

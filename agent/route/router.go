@@ -160,7 +160,10 @@ func New(opt Options) *Router {
 	})
 	r.peerSessions = peers.NewState(r.peers, r.newPeerSession)
 	r.names = names.New(r.loop, opt.Registry, opt.Cluster)
-	r.objects = objects.New(r.loop, r.peers, objects.Options{Places: opt.Places, Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Cluster: opt.Cluster})
+	r.objects = objects.New(r.loop, r.peers, objects.Options{
+		Places: opt.Places, Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Cluster: opt.Cluster,
+		TenantOf: opt.Owners.TenantOf,
+	})
 	r.data = r.newData()
 	r.capacity = capacity.New(r.loop, r.peers, capacity.Options{
 		NodeIP: opt.NodeIP, Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices, Cluster: opt.Cluster,

@@ -64,6 +64,14 @@ func New(opt Options) *Owners {
 	return &Owners{opt: opt, prefixes: &prefixes{log: opt.Log, inUse: opt.InUse}}
 }
 
+// TenantOf returns the tenant of an ID if this node knows it, or else "". It never waits, and o may be nil.
+func (o *Owners) TenantOf(id yr.ID) yr.Tenant {
+	if o == nil {
+		return ""
+	}
+	return o.tenantOf(id.Prefix())
+}
+
 // Question asks whether an ID is a tenant's.
 type Question struct {
 	ID     yr.ID

@@ -32,6 +32,8 @@ type Meter struct {
 	total    int64
 	measured map[yr.Tenant]int64     // the part of used that SetMeasured has given
 	refused  map[yr.Tenant]time.Time // the last refusal of each tenant
+
+	unattributed int64 // see SetUnattributed
 }
 
 func newMeter(s *Shares, amount string, capacity func() int64) *Meter {
@@ -69,6 +71,17 @@ func (m *Meter) SetMeasured(tenant yr.Tenant, amount int64) {
 	if amount == 0 {
 		delete(m.measured, tenant)
 	}
+}
+
+// SetUnattributed says how much is in use by tenants that are not known yet. Admit takes all of it for the use of the
+// tenant that asks.
+func (m *Meter) SetUnattributed(amount int64) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unattributed = amount
 }
 
 func (m *Meter) add(tenant yr.Tenant, delta int64) {
@@ -159,7 +172,7 @@ func (m *Meter) Take(tenant yr.Tenant) error {
 }
 
 func (m *Meter) admit(tenant yr.Tenant, more int64) error {
-	if m.used[tenant]+more <= m.limit(tenant) {
+	if m.used[tenant]+m.unattributed+more <= m.limit(tenant) {
 		return nil
 	}
 	m.refused[tenant] = time.Now()

@@ -6,6 +6,8 @@ import contextlib
 import io
 import json
 import os
+import subprocess
+import sys
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,7 +15,7 @@ from typing import Any
 
 import pytest
 import yr
-from node import Node, until
+from node import Node, pause, until
 from yr.datasystem import KVClient, WriteMode
 
 MB = 1 << 20
@@ -72,6 +74,27 @@ class SharedNode(Node):
         shop = self.keys("shop")
         shop.set("order", bytes(2 * MB))
         assert shop.get(list(CACHE)) == list(CACHE.values())
+
+
+@contextlib.contextmanager
+def slow_recovery(node: SharedNode) -> Iterator[None]:
+    """Crashes the daemon while a program is paused, for which the next daemon waits."""
+    command = [sys.executable, "-c", "import yr; yr.init(); print(flush=True); input()"]
+    env = {**os.environ, "YR_AGENT_SOCKET": node.socket}
+    with subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as idle:
+        try:
+            assert idle.stdout.readline() == b"\n"
+            pause(idle.pid)
+            node.crash()
+            yield
+        finally:
+            idle.kill()
+
+
+def put_until_refused(kept: list[yr.ObjectRef]) -> None:
+    with pytest.raises(yr.YRError, match=LAB_IS_FULL):
+        while len(kept) < 200:
+            kept.append(yr.put(bytes([len(kept)]) * 1_000_000))
 
 
 def write(client: KVClient, total: int, size: int = MB, mode: WriteMode = WriteMode.NONE_L2_CACHE) -> None:
@@ -144,14 +167,47 @@ def test_shares_of_memory_and_disk_survive_a_crash(tmp_path: Path) -> None:
             write(lab, 8 * MB)
 
 
+@pytest.mark.long
+def test_a_tenant_gets_no_second_share_of_the_disk_while_the_daemon_recovers(tmp_path: Path) -> None:
+    with SharedNode(tmp_path).open() as node, node.program("lab"):
+        kept = []
+        put_until_refused(kept)
+        before = len(kept)
+        with slow_recovery(node):
+            put_until_refused(kept)
+        assert len(kept) == pytest.approx(before, abs=2)
+        assert node.use("lab", "max_spilled_mb") == [pytest.approx(DISK / 2, abs=MB)]
+
+
+def test_a_tenant_below_its_share_of_the_disk_waits_for_the_end_of_a_recovery(tmp_path: Path) -> None:
+    with SharedNode(tmp_path).open(max_shared_memory_mb=8, max_spilled_mb=16) as node, node.program("lab"):
+        kept = [yr.put(bytes([i]) * 1_000_000) for i in range(22)]
+        with slow_recovery(node):
+            kept.clear()  # their bytes are still on the disk, and the next daemon does not know whose they are
+            kept += [yr.put(bytes([i]) * 1_000_000) for i in range(16)]
+        assert yr.get(kept[0]) == bytes(1_000_000)
+
+
+def test_results_for_another_node_count_for_their_tenant_after_a_crash(tmp_path: Path) -> None:
+    with SharedNode(tmp_path / "a").open(max_shared_memory_mb=8) as a, SharedNode(tmp_path / "b") as b:
+        a.yr("cordon", json.loads(a.yr("nodes", "-o", "json"))[0]["id"])
+        b.open(join=a)
+        with a.program("lab"):
+            make = yr.invoke(lambda size: bytes(size))
+            kept = [make.invoke(1_000_000) for _ in range(24)]
+            yr.wait(kept, len(kept))
+            assert sum(a.use("lab", "max_spilled_mb")) > 12 * MB
+            b.crash()
+            assert yr.get(make.invoke(1)) == b"\0"  # no call runs before the recovery has ended
+            assert sum(a.use("lab", "max_spilled_mb")) > 12 * MB
+
+
 def test_objects_spill_within_the_shares_of_their_tenant(tmp_path: Path) -> None:
     with SharedNode(tmp_path).open() as node, node.undisturbed_shop():
         with node.program("lab"):
             kept = []
-            with pytest.raises(yr.YRError, match=LAB_IS_FULL):
-                for i in range(100):
-                    kept.append(yr.put(bytes([i]) * 1_000_000))
-            assert len(kept) > 50
+            put_until_refused(kept)
+            assert 50 < len(kept) < 100
             for i, ref in enumerate(kept):
                 assert yr.get(ref) == bytes([i]) * 1_000_000
         until(lambda: sum(node.use("lab") + node.use("lab", "max_spilled_mb")) == 0)
