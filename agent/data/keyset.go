@@ -29,7 +29,7 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	writes := k.writes[:0]
 	k.writes = nil // the response may reenter this function
 	var w wire.KeyWrite
-	large := false
+	request := &setRequest[W]{keyCaller: keyCaller[W]{s, corr}}
 	tenant := s.namespace(flags)
 	for range h.N {
 		if rest, err = wire.NextKeyWrite(rest, h.Flags, &w); err != nil {
@@ -38,11 +38,10 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		writes = append(writes, keys.Write{})
 		write := &writes[len(writes)-1]
 		write.Key = w.Key
-		if err = s.keyBinding(tenant, values.HintsOf(h.Mode, h.Flags&wire.SetDisk != 0), &w, &write.Binding); err != nil {
+		if err = request.keyBinding(tenant, values.HintsOf(h.Mode, h.Flags&wire.SetDisk != 0), &w, &write.Binding); err != nil {
 			writes = writes[:len(writes)-1]
 			break
 		}
-		large = large || w.Value.Kind == wire.Placed
 		w.Nested.Each(func(key []byte) { write.Nested = append(write.Nested, key) })
 		w.Nested = nil
 	}
@@ -52,9 +51,10 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 				k.Drop(id)
 			}
 		}
+		request.answered()
 		return err
 	}
-	request := &setRequest[W]{keyCaller: keyCaller[W]{s, corr}}
+	large := len(request.places) > 0
 	request.wantsSecondHolder = h.Flags&wire.SetSecondHolder != 0 || d.opt.SecondHolder && flags&wire.KeyHidden == 0
 	set := &request.first
 	*set = keys.Set{
@@ -65,6 +65,7 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	}
 	if refusal != nil {
 		s.refuseWrites(corr, writes, refusal)
+		request.answered()
 	} else {
 		request.start(large)
 	}
@@ -86,6 +87,8 @@ type setRequest[W any] struct {
 	set   *keys.Set // first, or a copy that outlives the frame
 	held  []func()
 	done  bool
+
+	places []yr.Place // in the session's slabs; a repetition in another mode has none
 
 	wantsSecondHolder bool
 	then              func([]keys.Outcome, error) // takes the result of a repetition; nil: the session gets it
@@ -153,13 +156,23 @@ func (r *setRequest[W]) finish(failed []keys.Outcome, err error) {
 		r.then(failed, err)
 	} else {
 		r.session.keyDone(r.corr, failed, err)
+		r.answered()
 	}
+}
+
+// answered lets the places of the request be freed.
+func (r *setRequest[W]) answered() {
+	for _, place := range r.places {
+		r.session.d.lockRouter()
+		r.session.holder.Answered(place)
+	}
+	r.places = nil
 }
 
 // keyBinding fills an empty b with what a written key will be bound to.
 //
 // hot: every key that is written.
-func (s *Session[W]) keyBinding(tenant yr.Tenant, hints values.Hints, w *wire.KeyWrite, b *keys.Binding) (err error) {
+func (r *setRequest[W]) keyBinding(tenant yr.Tenant, hints values.Hints, w *wire.KeyWrite, b *keys.Binding) (err error) {
 	switch v := &w.Value; {
 	case v.Kind == wire.Inline && len(v.Data) <= wire.MaxInlinePut:
 		b.Value = v.Data
@@ -167,9 +180,10 @@ func (s *Session[W]) keyBinding(tenant yr.Tenant, hints values.Hints, w *wire.Ke
 		return yr.E("set "+string(w.Key), yr.ParamInvalid, "%d bytes are over the limit of %d for a value inside its message; write it to a slab", len(v.Data), wire.MaxInlinePut)
 	case v.Kind == wire.Placed:
 		b.Size = v.Place.Length
-		objects := s.d.objects()
+		objects := r.session.d.objects()
 		var place yr.Place
-		if place, err = s.holder.Publish(v.Place); err == nil {
+		if place, err = r.session.holder.Publish(v.Place); err == nil {
+			r.places = append(r.places, v.Place)
 			b.Object, err = objects.CreateWith(hints, tenant, w.Key, place, v.Contains.List())
 		}
 	default:

@@ -26,6 +26,8 @@ type Session[W any] struct {
 type Holder interface {
 	// Publish takes over bytes that the session has written, and returns their location.
 	Publish(p yr.Place) (yr.Place, error)
+	// Answered must follow each successful Publish, when the write's response is queued. Only then can p be freed.
+	Answered(p yr.Place)
 	// Retain gives the session a reference to an object.
 	Retain(object yr.ID) error
 }

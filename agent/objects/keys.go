@@ -148,15 +148,18 @@ func (h valuesHost) copy(ctx context.Context, payer store.Payer, id yr.ID) (yr.P
 //
 // hot: once per large value.
 func (c *Client) Publish(place yr.Place) (yr.Place, error) {
-	err := c.table.opt.Store.Publish(c.ID, place)
+	published, err := place, c.table.opt.Store.Publish(c.ID, place)
 	switch {
 	case c.Resuming && err != nil:
-		return c.duplicate(place)
+		published, err = c.duplicate(place)
 	case c.Resuming: // an earlier write of the same key, also repeated, may just have freed the place
 		c.freedWhileResuming = slices.DeleteFunc(c.freedWhileResuming, func(freed yr.Place) bool { return freed == place })
 		c.table.places.remove(place) // it now belongs to a new object
 	}
-	return place, err
+	if _, isNamed := c.table.unanswered[place]; err == nil && !isNamed {
+		c.table.unanswered[place] = false
+	}
+	return published, err
 }
 
 // duplicate copies a live value of the client, for a write that is repeated because a crash lost its response. The

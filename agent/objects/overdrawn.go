@@ -27,6 +27,9 @@ func (t *Table) freeSpilled(p yr.Place) {
 		return
 	}
 	t.places.remove(p)
+	if t.postponeFree(p) {
+		return
+	}
 	lessee, leased := t.opt.Store.Free(p)
 	if !leased {
 		return

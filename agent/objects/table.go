@@ -108,6 +108,7 @@ type Table struct {
 	recoveredAt time.Time // the end of the recovery, or zero
 
 	freeRequests map[yr.ID][]freeRequest
+	unanswered   unanswered
 
 	places *placeTable
 	// inherited has the places that the previous daemon had handed out, by object. Recovery holds these objects.
@@ -161,6 +162,7 @@ func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	t.admission, t.overflows = admission.New(admissionHost{t}), map[yr.Tenant]*heapOverflow{}
 	t.spill = spill.New(t.names, spillHost{t}, disk)
 	t.inheriting = map[yr.ID]bool{}
+	t.unanswered = unanswered{}
 	t.spill.Shares, t.freedAt = spillHost{t}, map[yr.Tenant]time.Time{}
 	t.transfers = fetch.New(t.names, fetchHost{t})
 	return t
@@ -367,6 +369,9 @@ func (t *Table) freed(o *Object) {
 
 func (t *Table) freePlace(p yr.Place) {
 	t.places.remove(p)
+	if t.postponeFree(p) {
+		return
+	}
 	if lessee, ok := t.opt.Store.Free(p); ok {
 		t.SendFreed(lessee, p)
 	} else {
