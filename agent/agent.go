@@ -72,6 +72,7 @@ type Listener interface {
 // Launcher starts and ends worker processes. The methods are those of launch.Launcher.
 type Launcher interface {
 	workers.Launcher
+	AwaitRunFile(worker yr.ID)
 	Survivors() []launch.Survivor
 	Adopt(worker yr.ID, pid int) error
 	Match(ctx context.Context, tenant yr.Tenant, language, interpreter, version string) string
@@ -484,8 +485,11 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	p := route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS, Limits: a.opt.Limiter != nil}
 	p.Tenant, p.ChecksIDs, p.Confinement = who.tenant, who.checksIDs, from.container
 	p.CallsActors = c.Local() && who.callsActors(hello)
-	if id := hello.GetWorkerId(); p.Limits && len(id) == yr.IDLen {
-		a.opt.Limiter.AwaitLimits(yr.ID(id))
+	if id := hello.GetWorkerId(); len(id) == yr.IDLen {
+		a.opt.Launcher.AwaitRunFile(yr.ID(id))
+		if p.Limits {
+			a.opt.Limiter.AwaitLimits(yr.ID(id))
+		}
 	}
 	// During a slow restart, a process gives up its connection and makes another. To resume its session on the
 	// abandoned one would end that session.

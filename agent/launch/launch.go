@@ -236,7 +236,8 @@ func (l *Launcher) Close(ctx context.Context) error {
 // Start asks for a worker. It never blocks; OnStarted tells how it went.
 func (l *Launcher) Start(spec Spec) {
 	want, _ := ParseRuntimeEnv(spec.RuntimeEnv) // prepare reports the error
-	w := &worker{spec: spec, account: l.own, limits: l.limitsOf(&spec, &want), grouped: make(chan struct{})}
+	w := &worker{spec: spec, account: l.own, limits: l.limitsOf(&spec, &want)}
+	w.recorded, w.grouped = make(chan struct{}), make(chan struct{})
 	contained := want.Contained() || l.opt.Containers.IsolateTenants
 	needsPreparing := spec.RuntimeEnv != "" || spec.DriverElsewhere || contained || l.mayHaveAccount(spec.Tenant)
 	if !needsPreparing {

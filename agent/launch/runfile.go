@@ -2,6 +2,7 @@ package launch
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -54,6 +55,23 @@ func (l *Launcher) writeRunFile(w *worker) error {
 	f.Limits, f.Confinement, f.Unseparated = w.limits, w.confinement, w.unseparated
 	f.OwnDir, f.SharedDir = l.dirs.given(w.spec.Worker)
 	return l.putRunFile(f)
+}
+
+// AwaitRunFile returns when the next daemon would find a starting worker. A process can connect before the launcher
+// knows its pid, and the work that it got until then would be lost in a crash.
+func (l *Launcher) AwaitRunFile(id yr.ID) {
+	l.mu.Lock()
+	w := l.workers[id]
+	l.mu.Unlock()
+	if w == nil || w.recorded == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, l.opt.StartTimeout) // a container's start can fail after its process runs
+	defer cancel()
+	select {
+	case <-w.recorded:
+	case <-ctx.Done():
+	}
 }
 
 func (l *Launcher) putRunFile(f runFile) error {

@@ -50,6 +50,8 @@ type worker struct {
 	source   string    // the directory of it that pip installed from, if that is another
 	again    bool      // a template died with its order unread
 
+	recorded chan struct{} // closed when its run file is written, or will never be; nil if adopted
+
 	limits  cgroup.Limits
 	grouped chan struct{} // closed when it is in its cgroup, or will never be; nil if adopted
 
@@ -124,6 +126,7 @@ func (l *Launcher) announce(w *worker, err error) {
 		if err := l.writeRunFile(w); err != nil {
 			l.opt.Log.Warn().Err(err).Msg("a restarted daemon will not find this worker")
 		}
+		close(w.recorded)
 		// After the run file, without which it would be taken for one that has ended.
 		e := session.RollEntry{Worker: w.spec.Worker.String(), PID: w.pid, Class: w.spec.Class}
 		if err := session.AddToRoll(l.opt.LogDir, string(w.spec.Job), e); err != nil {
@@ -136,6 +139,7 @@ func (l *Launcher) announce(w *worker, err error) {
 		})
 		return
 	}
+	close(w.recorded)
 	close(w.grouped)
 	l.removeRunFile(w.spec.Worker)
 	if w.pid != 0 { // forked, but no descriptor left to watch it with; the sweep reaps it

@@ -124,6 +124,9 @@ func (l *launcher) SetPaused(id yr.ID, paused bool) bool {
 	return w != nil
 }
 
+// AwaitRunFile does not wait, because the parent knows a worker before it runs.
+func (l *launcher) AwaitRunFile(yr.ID) {}
+
 func (l *launcher) Survivors() (all []launch.Survivor) {
 	l.parent.mu.Lock()
 	defer l.parent.mu.Unlock()

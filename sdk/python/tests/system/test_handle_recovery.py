@@ -29,6 +29,19 @@ def read(handle):
     return yr.get(handle.run.invoke(lambda self: self.content), TIMEOUT)
 
 
+def test_an_instance_that_has_responded_once_survives_a_crash_of_the_daemon(node):  # noqa: F811
+    started = node()
+    for _ in range(3):
+        handles = [cell(cpu=300) for _ in range(16)]  # the daemon records the workers of a batch one after another
+        changes = [handle.run.invoke(lambda self: setattr(self, "content", 1)) for handle in handles]
+        [first], _ = yr.wait(changes, 1, TIMEOUT)
+        yr.get(first)
+        started.crash()
+        assert read(handles[changes.index(first)]) == 1
+        for handle in handles:
+            handle.terminate()
+
+
 def test_handles_are_still_counted_after_a_crash_of_the_daemon(node):  # noqa: F811
     started = node()
     maker = cell()
