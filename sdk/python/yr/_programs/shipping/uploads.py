@@ -21,6 +21,7 @@ from yr.log import get_logger
 _TIMEOUT = 120.0  # seconds
 _LEADER_WAIT = 300.0  # seconds for which a required upload waits for the masters
 _RETRY_PAUSE = 0.2  # seconds
+_REPEATS = 3  # of a request whose connection ends
 _NO_LEADER_CODES = (3002, 4002, 9010)
 
 
@@ -36,7 +37,7 @@ def store(where: Any, tenant: str, data: bytes, required: bool = False) -> str:
     try:
         while True:
             for method, body in ("GET", b""), ("PUT", data):
-                status, response = connection.exchange(method, target, "", body, _TIMEOUT)
+                status, response = _exchange(connection, method, target, body)
                 if status == 200:
                     return f"ds://{name}"
             if not required or not _lacks_leader(status, response) or time.monotonic() > deadline:
@@ -44,6 +45,16 @@ def store(where: Any, tenant: str, data: bytes, required: bool = False) -> str:
             time.sleep(_RETRY_PAUSE)
     finally:
         connection.close()
+
+
+def _exchange(connection: KeptConnection, method: str, target: str, body: bytes) -> tuple[int, bytes]:
+    """Send a request, and again after a crash of the daemon. The next daemon accepts the new connection."""
+    for _ in range(_REPEATS):
+        try:
+            return connection.exchange(method, target, "", body, _TIMEOUT)
+        except ConnectionResetError:
+            connection.close()
+    return connection.exchange(method, target, "", body, _TIMEOUT)
 
 
 def _lacks_leader(status: int, response: bytes) -> bool:
