@@ -23,9 +23,11 @@ def cluster(own_cluster):
 
 def test_importing_does_no_work():
     program = (
-        "import sys, threading, yr.datasystem\n"
-        "loaded = sorted(m for m in sys.modules if m.startswith('yr'))\n"
-        "assert loaded == ['yr', 'yr.datasystem'], loaded\n"
+        "import sys, threading, yr\n"
+        "of_yr = set(sys.modules)\n"  # tests/api/test_imports.py says what those may be
+        "import yr.datasystem\n"
+        "loaded = [m for m in sys.modules if m.startswith('yr') and m not in of_yr]\n"
+        "assert loaded == ['yr.datasystem'], loaded\n"
     )
     subprocess.run([sys.executable, "-c", program], check=True, timeout=30)
 

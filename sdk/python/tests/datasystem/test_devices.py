@@ -109,7 +109,7 @@ def test_the_package_has_its_older_name_too():
 
 def test_an_installation_that_was_overwritten_says_so(tmp_path):
     (tmp_path / "yr/datasystem/lib").mkdir(parents=True)
-    shutil.copy(yr.__file__, tmp_path / "yr")
+    shutil.copytree(yr.__path__[0], tmp_path / "yr", ignore=shutil.ignore_patterns("datasystem"), dirs_exist_ok=True)
     (tmp_path / "yr/datasystem/lib/libds_client_py.so").touch()
     said = subprocess.check_output([sys.executable, "-c", "import yr"], cwd=tmp_path, stderr=subprocess.STDOUT)
     assert b"has been overwritten by openyuanrong-datasystem" in said
