@@ -162,10 +162,17 @@ func (j judge) during(r report, matches func(event) bool) bool {
 // that node is full, and cannot tell the step where if it is contained or ends in its start.
 var nodeOfLostWorker = regexp.MustCompile(`its (?:worker ended while it ran|process ended) \([^;]*\bnode ([a-d])\b`)
 
+// nodeOfLostQueue finds the node to which a service's request was forwarded. It is the first node that got a request, and
+// no list shows it while the service has no instance.
+var nodeOfLostQueue = regexp.MustCompile(`\bnode ([a-d]) was lost while it had the request`)
+
 // used reports whether the work has used the node that the fault has struck.
 func (j judge) used(r report, e event) bool {
 	nodes := slices.Concat([]string{j.home}, r.Nodes, e.before.hosts[workload{j.tenant, r.Kind}])
 	if found := nodeOfLostWorker.FindStringSubmatch(r.Text); found != nil && (r.Code == 1007 || r.Code == 3001) {
+		nodes = append(nodes, found[1])
+	}
+	if found := nodeOfLostQueue.FindStringSubmatch(r.Text); found != nil && r.Kind == "services" && r.Code == 3002 {
 		nodes = append(nodes, found[1])
 	}
 	asksLeader := r.Kind == "streams" && r.Code == 421002 // The leader has the name of every stream.

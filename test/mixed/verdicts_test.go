@@ -154,6 +154,18 @@ func TestTheErrorAboutALostWorkerTellsItsNode(t *testing.T) {
 	}.check(t, false)
 }
 
+func TestTheErrorAboutALostQueueTellsItsNode(t *testing.T) {
+	request, call := failed("services", 3002), failed("graph", 3002)
+	request.Text = "node c was lost while it had the request, which may have run: it has fallen silent"
+	call.Text = request.Text
+	verdicts{
+		"an outage of that node":  {request, on("c", silences), true},
+		"a fault of another node": {request, on("d", silences), false},
+		"a drain of that node":    {request, on("c", moves), false},
+		"other work":              {call, on("c", dies), false},
+	}.check(t, false)
+}
+
 func TestAKeyIsLostOnlyWithTheNodesOfItsSlot(t *testing.T) {
 	small, read := lost("", 10), lost("", 10)
 	read.Seen = 200
