@@ -243,6 +243,27 @@ def test_threads_that_compete_for_one_session_get_their_own_results(cluster: Clu
     assert cluster.node.run(cluster.python, cluster.scripts / "contention.py") == "right\n"
 
 
+LEAVING_WAITER = """
+import threading
+from yr._core.process.references import Objects, Waiter
+objects, waiter = Objects.__new__(Objects), Waiter(range(8))
+objects.watch = {}
+def notify():
+    while True:
+        waiter.notify(0)
+        waiter.pending.add(0)
+threading.Thread(target=notify, daemon=True).start()
+for _ in range(3_000_000):
+    objects.remove_watch(waiter)
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("cluster", ["free-threaded"], indirect=True)
+def test_a_thread_can_stop_waiting_while_another_notifies_it(cluster: Cluster) -> None:
+    assert cluster.node.run(cluster.python, "-c", LEAVING_WAITER) == ""
+
+
 def test_the_manual_lists_the_errors() -> None:
     manual = (ROOT / "docs" / "threads-and-processes.md").read_text()
     assert [message for message in NOT_CONNECTED + NO_METHOD if message not in manual] == []

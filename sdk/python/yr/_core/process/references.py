@@ -400,7 +400,7 @@ class Objects:
     def remove_watch(self, watcher: Waiter) -> None:
         """Forget ``watcher``."""
         watch = self.watch
-        for id in tuple(watcher.pending):
+        for id in list(watcher.pending):  # without a GIL, list() locks the set and tuple() does not
             watchers = watch.get(id)
             if watchers and watcher in watchers:
                 watchers.remove(watcher)
