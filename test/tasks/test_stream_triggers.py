@@ -1,12 +1,14 @@
 """Triggers on streams, which need no broker. test/brokers has those of Kafka and RabbitMQ."""
 
 import base64
+import functools
 import json
 
 import pytest
 import yr
 from node import until
 from trigger_ledger import Ledger, entry
+from yr._core.services.streams import Streams
 
 MAX_BACKLOG = 2000
 TO_ACTORS = {"actor": "Account", "method": "add", "name-from": "field:account"}
@@ -92,6 +94,47 @@ def test_a_stream_that_is_created_again_is_read_from_its_start(ledger):
     ledger.deploy(trigger)
     until(lambda: len(ledger.noted()) == 5)
     assert {"value": "c", "key": "", "headers": {}, "position": f"{stream}/1"} in ledger.noted()
+
+
+@pytest.mark.parametrize("end", ["removal", pytest.param("timeout", marks=pytest.mark.long)])
+def test_the_first_element_waits_for_the_subscription_of_another_trigger(ledger, monkeypatch, end):
+    stream = ledger.name
+    triggers = {name: {"stream": stream, "task": "note"} for name in ("a", "b")}
+    one_consumer = functools.partialmethod(Streams.create_producer, mode=1)  # as STREAM_MODE "MPSC" in C++
+    monkeypatch.setattr(Streams, "create_producer", one_consumer)
+    send(stream, b"1")
+    ledger.deploy(triggers)
+    [waiting] = until(
+        lambda: [name for name in triggers if "to subscribe too" in ledger.trigger(name).get("error", "")]
+    )
+    assert ledger.trigger(waiting)["messages"] == 0
+    if end == "removal":
+        ledger.deploy({waiting: triggers[waiting]})
+    until(lambda: ledger.noted() == [1], 30 if end == "removal" else 90)
+
+
+@pytest.mark.parametrize("has_read", [False, True])
+def test_elements_that_are_freed_while_the_trigger_has_no_subscription_are_a_dead_letter(ledger, has_read):
+    stream, node = ledger.name, ledger.node
+    trigger, read = {"in": {"stream": stream, "task": "note"}}, [1] * has_read
+    ledger.deploy(trigger)
+    if has_read:
+        send(stream, b"1")
+    until(lambda: ledger.trigger("in")["lag"] == 0 and ledger.noted() == read)
+    ledger.deploy({})
+    until(lambda: yr.query_global_consumers_num(stream) == 0)
+    if has_read:
+        yr.delete_subscription(stream, f"yr.default.{stream}.in")
+    else:
+        node.yr("stream", "delete", stream)  # as a crash does to a stream that never had a producer
+    program = yr.create_stream_consumer(stream, yr.SubscriptionConfig("program"))
+    send(stream, b"2", b"3", b"4")
+    program.ack(program.receive(3, 10_000)[1].id)
+    program.close()
+    ledger.deploy(trigger)
+    until(lambda: ledger.noted() == [*read, 4])
+    [letter] = ledger.dead_letters("in")
+    assert f"freed its elements {len(read) + 1} to {len(read) + 2} while" in letter["error"]
 
 
 @pytest.mark.long

@@ -152,6 +152,9 @@ func (c *consumer) readFor(term context.Context, source sources.Source, d time.D
 		}
 		pause.Reset()
 		messages, err := source.Receive(ctx, min(maxBatch, c.room()))
+		if err == nil && len(messages) > 0 && messages[0].StartsStream && !messages[0].OnlyPosition {
+			err = c.awaitOtherSubscriptions(term)
+		}
 		if err == nil {
 			wasIdle = wasIdle && len(messages) == 0
 			err = c.passOn(term, source, messages)

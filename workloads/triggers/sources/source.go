@@ -43,6 +43,8 @@ type Message struct {
 	Lost string
 	// OnlyPosition marks an entry of the log that is no message.
 	OnlyPosition bool
+	// StartsStream marks the first element that a stream has ever had.
+	StartsStream bool
 
 	tag uint64 // acknowledges the message
 }
