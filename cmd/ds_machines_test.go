@@ -55,7 +55,7 @@ func machines(t *testing.T, nodes ...string) (h *dsHost, shared string) {
 		one := &dsHost{t: t, dir: filepath.Join(h.dir, node)}
 		require.NoError(t, os.Mkdir(one.dir, 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(one.dir, ".profile"), []byte("PATH="+bin+":$PATH\n"), 0o600))
-		one.killAtEnd()
+		t.Cleanup(one.kill)
 	}
 	h.env = append(os.Environ(), "ROOT="+h.dir, "PATH="+bin+":"+os.Getenv("PATH"))
 	return h, filepath.Join(h.dir, "shared")

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
 	"yr/gateway/httpapi"
@@ -31,20 +33,18 @@ type dsHost struct {
 
 func newDSHost(t *testing.T) *dsHost {
 	h := &dsHost{t: t, dir: t.TempDir()}
-	h.killAtEnd()
+	t.Cleanup(h.kill)
 	return h
 }
 
-// killAtEnd kills what a test left there.
-func (h *dsHost) killAtEnd() {
-	h.t.Cleanup(func() {
-		files, _ := filepath.Glob(filepath.Join(h.dir, "datasystem/*/*/session/session.json"))
-		for _, path := range files {
-			if f, err := session.Load(path); err == nil && f.Alive() {
-				supervise.KillTree(f.ClusterInfo.Daemon.PID)
-			}
+// kill kills the services that run there.
+func (h *dsHost) kill() {
+	files, _ := filepath.Glob(filepath.Join(h.dir, "datasystem/*/*/session/session.json"))
+	for _, path := range files {
+		if f, err := session.Load(path); err == nil && f.Alive() {
+			supervise.KillTree(f.ClusterInfo.Daemon.PID)
 		}
-	})
+	}
 }
 
 // run runs a command of dscli there.
@@ -259,6 +259,35 @@ func TestWorkersOnAnEtcd(t *testing.T) {
 	})
 	h.ok("stop", "-w", second)
 	other.ok("stop", "-w", stranger)
+}
+
+func TestTheFirstWorkerAfterARebootIsReadyWithinTheTimeoutOfDscli(t *testing.T) {
+	t.Parallel()
+	registry, _ := etcd(t)
+	first, second := newDSHost(t), newDSHost(t)
+	start := func(h *dsHost, address string) {
+		h.ok("start", "-t", "28", "-w", "--worker_address", address, "--etcd_address", registry, "--shared_memory_size_mb", "64")
+	}
+	address := freeAddress(t)
+	start(first, address)
+	start(second, freeAddress(t))
+	second.kill()
+	first.kill()
+
+	kv, err := clientv3.New(clientv3.Config{Endpoints: []string{registry}})
+	require.NoError(t, err)
+	defer func() { _ = kv.Close() }()
+	all, err := kv.Get(t.Context(), "", clientv3.WithPrefix())
+	require.NoError(t, err)
+	checkpoint := slices.IndexFunc(all.Kvs, func(e *mvccpb.KeyValue) bool { return strings.HasSuffix(string(e.Key), "/time") })
+	require.GreaterOrEqual(t, checkpoint, 0)
+	ofEarlierBoot := strings.Replace(string(all.Kvs[checkpoint].Value), `"boot":"`, `"boot":"earlier-`, 1)
+	_, err = kv.Put(t.Context(), string(all.Kvs[checkpoint].Key), ofEarlierBoot)
+	require.NoError(t, err)
+
+	began := time.Now()
+	start(first, address)
+	require.Greater(t, time.Since(began), 14*time.Second, "the leader waits for the second worker")
 }
 
 func TestAWorkerThatFailsTakesItsCoordinatorAlong(t *testing.T) {

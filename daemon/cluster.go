@@ -13,6 +13,7 @@ import (
 	"yr/agent"
 	"yr/master"
 	"yr/master/client"
+	"yr/master/server"
 	"yr/pkg/certs"
 	"yr/pkg/datadir"
 	"yr/pkg/durable/engine"
@@ -70,12 +71,18 @@ func (s source) Open(request []byte) (*os.File, int64, int64, func(), error) {
 	return s.d.agent.Source(request)
 }
 
+// workerJoinTimeout lets a worker of the data system report a missing leader before `dscli start` gives up on it.
+const workerJoinTimeout = 10 * time.Second
+
 // join makes this node a member of the cluster: its own, if it is the only master.
 func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	p, s := d.plan, &d.plan.Settings
 	timeout := s.StartTimeout
-	if s.Data != nil && !p.Master {
-		timeout = 0 // `dscli start` has a short timeout of its own
+	switch {
+	case d.elected != nil:
+		timeout = workerJoinTimeout + server.LongestCatchUp // the elected leader may first wait for the cluster time
+	case s.Data != nil && !p.Master:
+		timeout = workerJoinTimeout
 	}
 	addresses := d.masterAddresses()
 	if p.Master { // the first master's command line names no other

@@ -77,6 +77,7 @@ func (d *Daemon) openElected(ctx context.Context, logs *telemetry.Logs) error {
 		Node: s.NodeID, Address: self, Version: d.plan.Version, Leadership: vote, Overlap: election.Overlap,
 		Leader: registry.Leader(), Nodes: registry.Nodes(), Names: registry.Names(), Slots: registry.Slots(), Runs: d.runs, Log: log,
 		Probe: d.peers.Probe, Timeouts: s.Timeouts, Clock: d.clock, Checkpoints: registry.Facts(),
+		StartTimeout: s.StartTimeout,
 		Begun: func(epoch uint64) {
 			if c := e.member.Load(); c != nil {
 				c.LeaderBegun(epoch)

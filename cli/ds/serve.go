@@ -157,6 +157,9 @@ func (o *Order) config(out *cli.Output) (*config.Config, error) {
 	if err == nil && net.ParseIP(host) != nil {
 		config.Put(tree, []string{"values", "host_ip"}, host)
 	}
+	if timeout, err := time.ParseDuration(os.Getenv(timeoutVariable)); err == nil {
+		config.Put(tree, []string{"values", "start_timeout_seconds"}, timeout.Seconds())
+	}
 	config.Put(tree, []string{"values", "deploy_path"}, filepath.Join(o.home(), "session"))
 	for _, name := range []string{"allowed_users", "allowed_groups"} {
 		config.Put(tree, []string{"values", name}, o.Get(name))

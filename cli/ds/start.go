@@ -34,6 +34,8 @@ const (
 	pollEvery      = 50 * time.Millisecond
 	// endPatience is how long a service that is not wanted any more may take to end.
 	endPatience = 2 * time.Second
+	// timeoutVariable tells a service Launch.Timeout, so that its wait for absent nodes ends before that.
+	timeoutVariable = "DATASYSTEM_START_TIMEOUT"
 )
 
 // StartFile starts a service as a configuration file says.
@@ -189,6 +191,7 @@ func (l Launch) launch(o *Order) (*started, *os.File, error) {
 	}
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr, cmd.Env = out, out, append(os.Environ(), o.environment()...)
+	cmd.Env = append(cmd.Env, timeoutVariable+"="+l.Timeout.String())
 	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		_ = said.Close()

@@ -22,8 +22,8 @@ const (
 	// Such a node gives up its connection to the rebooted machine after three searches of a second, and may take one
 	// more to connect.
 	shortestCatchUp = 4 * time.Second
-	// longestCatchUp is for a machine whose network starts after its daemon.
-	longestCatchUp = 30 * time.Second
+	// LongestCatchUp bounds that wait. It allows for a machine whose network starts after its daemon.
+	LongestCatchUp = 30 * time.Second
 	// timeRelease is the first release that knows the cluster time.
 	timeRelease = "0.5"
 )
@@ -54,7 +54,7 @@ func (s *Server) resumeTime(ctx context.Context, r *reign, nodes []cluster.NodeR
 		}
 	}
 	if len(r.mayKnowTime) > 0 {
-		r.catchUpUntil = time.Now().Add(min(max(s.options.StartTimeout/2, shortestCatchUp), longestCatchUp))
+		r.catchUpUntil = time.Now().Add(min(max(s.options.StartTimeout/2, shortestCatchUp), LongestCatchUp))
 	}
 	return nil
 }

@@ -41,6 +41,13 @@ func TestTimesToLiveIgnoreWallClocks(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			reconnect()
 		}, false},
+		"a_worker_reboots_while_the_others_are_paused": {0, 3, 48 * time.Hour, func(l *load) {
+			for _, n := range l.others(l.founder) {
+				defer pause(l, n, nil)()
+			}
+			restart((*node).powerOff, l.founder)
+			time.Sleep(25 * time.Second)
+		}, false},
 		"the_leader_changes": {3, 0, 48 * time.Hour, func(l *load) {
 			leader, err := l.leader()
 			check(err)
