@@ -25,6 +25,7 @@ type waiter struct{}
 // node is a node whose memory and disk are numbers: what was written at each place. They,
 // and the tables, outlive its daemon.
 type node struct {
+	log   bytes.Buffer // of its objects
 	t     *testing.T
 	now   time.Time
 	tag   yr.Tag
@@ -120,7 +121,7 @@ func (n *node) start() {
 	if n.second != nil {
 		o.SecondLevel = n.second
 	}
-	n.large = large{values.NewObjects(values.ObjectOptions[waiter]{Host: n, Names: n.names, Copies: n.cache, Places: n.noted, Tag: n.tag, Log: zerolog.Nop()})}
+	n.large = large{values.NewObjects(values.ObjectOptions[waiter]{Host: n, Names: n.names, Copies: n.cache, Places: n.noted, Tag: n.tag, Log: zerolog.New(&n.log)})}
 	n.Node = values.New(values.Options[waiter]{Host: n, Objects: n.large.Objects, Bound: n.bound, Log: zerolog.Nop(), Keys: o})
 	found := map[yr.Place]bool{}
 	n.names.Each(func(name *store.Name[waiter]) bool { found[name.Value.Place] = true; return true })

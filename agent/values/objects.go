@@ -222,8 +222,8 @@ func (o *Objects[W]) dropSized(object yr.ID, size uint64) {
 		*o.bytesOf(Hints(r.Flags)) -= size
 		o.indexBytes -= locationSize + uint64(len(r.Extra))
 		o.places.Delete(slotOf(object), o.id[:])
-	} else if name := o.names.Get(object); name != nil && name.State == store.Failed {
-		return // Damaged has dropped it
+	} else if name := o.names.Get(object); name != nil && o.holder.References(name) == 0 {
+		return // it was dropped before, and only readers hold it
 	}
 	o.compact(1)
 	if err := o.holder.Release(object, 1); err != nil && yr.CodeOf(err) != yr.ObjectNotFound {

@@ -18,3 +18,16 @@ func TestAValueWhoseLocationCannotBeRecordedIsRefused(t *testing.T) {
 	require.Zero(t, n.Kept())
 	require.Empty(t, n.memory)
 }
+
+func TestARepeatedDropOfAValueWithAReaderIsNoError(t *testing.T) {
+	n := newNode(t)
+	n.bind("default", "key", 7)
+	object, reader := n.object("default", "key"), n.names.Join(yr.NewID(), "")
+	require.NoError(t, reader.Retain(object, 1))
+	n.delete("default", "key")
+	n.Drop(object)
+	require.Empty(t, n.log.String())
+	require.Equal(t, 7, n.value(object))
+	reader.End()
+	require.Empty(t, n.memory)
+}
