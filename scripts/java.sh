@@ -12,7 +12,7 @@ out=$PWD/build/java
 source=sdk/java/src/main/java
 sdk=$out/yr-api-sdk-1.0.0
 runtime=$out/yr-runtime-1.0.0.jar
-dependency=org.apache.maven.plugins:maven-dependency-plugin:3.8.1
+dependency=org.apache.maven.plugins:maven-dependency-plugin:3.11.0
 formatter=google-java-format:1.28.0
 brief=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC) # halves the time of a tool that runs for seconds
 lombok=--sun-misc-unsafe-memory-access=allow     # Lombok uses Unsafe, of which Java 24 and later warn

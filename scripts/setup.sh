@@ -365,7 +365,7 @@ case ${1:-} in
     if ! cmp -s bench/kafka/pom.xml "$tools/kafka/pom.xml"; then
       say "downloading Kafka into build/tools"
       rm -rf "$tools/kafka"
-      mvn -q -B -f bench/kafka org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies \
+      mvn -q -B -f bench/kafka org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies \
         -DoutputDirectory="$tools/kafka"
       cp bench/kafka/pom.xml "$tools/kafka/"
     fi

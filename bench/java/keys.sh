@@ -9,7 +9,7 @@ for artifact in redis.clients:jedis:7.5.3 org.apache.commons:commons-pool2:2.12.
   com.kohlschutter.junixsocket:junixsocket-{common,native-common}:2.8.3; do
   file=${artifact#*:}
   [[ -f $out/${file/:/-}.jar ]] ||
-    mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -Dartifact="$artifact" -DoutputDirectory="$out"
+    mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy -Dartifact="$artifact" -DoutputDirectory="$out"
 done
 javac -cp "$path" -d "$out" bench/java/{Timing,Keys}.java
 bench/offline.sh bench/beside_redis.sh java -cp "$path" Keys
