@@ -304,7 +304,7 @@ case ${1:-} in
     wheel=nixl-cu12==$nixl
     if [ "$1" = mooncake ]; then
       wheel=mooncake-transfer-engine-non-cuda==$mooncake
-      need "/usr/lib/$(uname -m)-linux-gnu/libibverbs.so.1:libibverbs1"
+      need "/usr/lib/$(uname -m)-linux-gnu/"{libibverbs.so.1:libibverbs1,libmlx5.so.1:ibverbs-providers}
     fi
     if [ ! -e "$tools/$1/$wheel" ]; then
       say "installing $wheel into build/tools"
