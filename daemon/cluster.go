@@ -133,7 +133,9 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	records := engine.NewClient(engine.ClientOptions{
 		Voters: d.voters, Own: d.ownVoter,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return d.peers.Dial(ctx, address, "records")
+			conn, err := d.peers.Dial(ctx, address, "records")
+			d.waiting.abortIfRemoved(err)
+			return conn, err
 		},
 	})
 	if err := d.open(ctx, "records client", records); err != nil {

@@ -185,7 +185,8 @@ func New(o Options) *Daemon {
 
 // Open opens every part. On error, and on ctx's end, what was opened stays for shut.
 func (d *Daemon) Open(ctx context.Context) (err error) {
-	defer func() { err = d.planRepair(err) }()
+	ctx, endStart := d.waiting.begin(ctx)
+	defer func() { err = d.planRepair(endStart(err)) }()
 	p, s := d.plan, &d.plan.Settings
 	d.step("daemon process")
 

@@ -25,6 +25,28 @@ type startWait struct {
 	plan       *session.Plan
 	notify     func(notice string)
 	waitingFor atomic.Pointer[func() string]
+	abort      atomic.Pointer[context.CancelCauseFunc] // nil after the start
+}
+
+// begin returns the context of a start, and a function that ends the start and returns its error.
+func (w *startWait) begin(ctx context.Context) (context.Context, func(error) error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	w.abort.Store(&abort)
+	return ctx, func(err error) error {
+		w.abort.Store(nil)
+		if cause := context.Cause(ctx); err != nil && errors.Is(cause, peer.ErrRemoved) {
+			return cause
+		}
+		return err
+	}
+}
+
+// abortIfRemoved ends a start when a master refuses this node's revoked credential. The client of the records reports
+// that as a missing leader, for which the start would wait until its timeout.
+func (w *startWait) abortIfRemoved(dialErr error) {
+	if abort := w.abort.Load(); abort != nil && errors.Is(dialErr, peer.ErrRemoved) {
+		(*abort)(yr.Wrap("join", yr.Unauthorized, dialErr))
+	}
 }
 
 // waitFor sets the text of the next progress message.

@@ -45,6 +45,8 @@ type node struct {
 	daemons int          // how many were started
 
 	lastExit atomic.Pointer[error] // why a daemon last exited by itself
+	// afterRegistration runs in a starting daemon that the leader knows, before it reads any record. It may be nil.
+	afterRegistration func()
 
 	mu       sync.Mutex
 	parent   *parent       // nil before the first start
@@ -157,6 +159,9 @@ func (n *node) newDaemon(p *parent, restarts int) *daemonRun {
 			daemon: run.process, hasMajority: func() bool { return n.cluster.hasMajority(n) },
 		},
 		Records: func(s durable.Store) durable.Store {
+			if n.afterRegistration != nil {
+				n.afterRegistration()
+			}
 			run.records = s
 			return observedRecords{s, n.cluster}
 		},
