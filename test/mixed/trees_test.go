@@ -5,11 +5,8 @@
 package mixed
 
 import (
-	"bufio"
-	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -136,11 +133,13 @@ func (r *treeRun) follow(driver *harness.Program) *tree.Violation {
 	file, err := os.Open(filepath.Join(r.folder, "journal"))
 	require.NoError(r.t, err)
 	defer file.Close()
-	lines, progress, began := bufio.NewReader(file), time.Now(), now()
+	journal, progress, began := tree.Reader{Journal: file}, time.Now(), now()
 	var filled time.Time // when a step has first filled a node
 	for running := true; running; {
 		running = driver.Pause(100)
-		for _, e := range r.newEntries(lines) {
+		entries, err := journal.NewEntries()
+		require.NoError(r.t, err)
+		for _, e := range entries {
 			if v := r.checker.Check(e); v != nil {
 				return v
 			}
@@ -177,19 +176,6 @@ func (r *treeRun) follow(driver *harness.Program) *tree.Violation {
 
 func symptom(s tree.Symptom, format string, args ...any) *tree.Violation {
 	return &tree.Violation{Symptom: s, Entry: tree.Entry{Text: fmt.Sprintf(format, args...)}}
-}
-
-// newEntries returns the lines that have been appended. Each was written at once, so none is incomplete.
-func (r *treeRun) newEntries(journal *bufio.Reader) (entries []tree.Entry) {
-	for {
-		line, err := journal.ReadBytes('\n')
-		if err == io.EOF && len(line) == 0 {
-			return entries
-		}
-		var e tree.Entry
-		require.NoError(r.t, cmp.Or(err, json.Unmarshal(line, &e)), "%s", line)
-		entries = append(entries, e)
-	}
 }
 
 // checkHeaps collects the garbage of daemons that have become large, and fails if too much is left.
