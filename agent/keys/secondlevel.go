@@ -194,7 +194,7 @@ func (as *asking) repeatSave(key []byte, r *Record, tries int, failure error) {
 
 // tellSaved tells the home of a key that the second level has a version. If that is not
 // the key's any more, it goes. then is told what the writer is to hear.
-// A conditional write depends on the value before it.
+// A home of 0.5.0 checks only for a conditional write whether later versions have skipped it.
 func (as *asking) tellSaved(key []byte, r *Record, conditional bool, then func(yr.Code)) {
 	at, version := yr.SlotOf("", key), r.Version
 	if note, ok := as.records.table.Get(at, key); ok && note.Version == version && as.slots[at].role == roleNone {
@@ -224,7 +224,7 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem, later bool) yr.Code {
 	case n.home.emptied[string(key)] >= version: // that rollback came too early to find it
 		n.deleteStored(at, key, version)
 		return yr.DiskFailed
-	case ok && old.Version > version && i.Asked && n.mayHaveSkipped(at, key, version):
+	case ok && old.Version > version && n.mayHaveSkipped(at, key, version):
 		n.markRollbackStale(key)
 		return yr.Communication
 	case ok && n.isWriteThrough(old.Mode) && (old.Version > version || old.Object == Withdrawn):
@@ -263,7 +263,7 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem, later bool) yr.Code {
 }
 
 // mayHaveSkipped reports whether the later versions of a key may derive from the value before a version, because that
-// version was rolled back or lost.
+// version was rolled back or lost. A later increment skips a plain write too.
 func (n *Node) mayHaveSkipped(at yr.Slot, key []byte, version uint64) bool {
 	beganLater := n.cluster != nil && version < n.slots[at].born<<32
 	return n.home.rolledBack[string(key)] >= version || beganLater

@@ -416,7 +416,7 @@ func (r *reach) Save(key []byte, v *keys.Record, done func(error)) {
 		}
 		return
 	}
-	r.m.w.after(r.m.w.shelf.slow, func() { r.soon(func(s *shelf) { s.Save(key, v, done) }) })
+	r.m.w.after(r.m.w.shelf.slow+r.m.slowSave, func() { r.soon(func(s *shelf) { s.Save(key, v, done) }) })
 }
 
 func (r *reach) GaveUp([]byte, error) {}

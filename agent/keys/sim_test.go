@@ -57,7 +57,8 @@ type member struct {
 	id        yr.Node
 	tag       yr.Tag
 	table     *keys.Memory
-	full      bool // see limitedTable
+	full      bool          // see limitedTable
+	slowSave  time.Duration // that its saves take longer than those of others
 	skew      time.Duration
 	suspended time.Duration // in total; no clock of the member shows it
 	wallStep  time.Duration // of the wall clock alone

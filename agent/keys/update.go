@@ -115,6 +115,9 @@ func (n *Node) checkUpdate(op string, u *Update) error {
 func (as *asking) hearUpdate(q *question, key []byte, said *wire.KeyItem) {
 	if said.Code != 0 {
 		q.outcomes = append(q.outcomes, Outcome{Code: yr.Code(said.Code), Number: said.Number})
+		if len(said.Value) > 0 { // the home could not save it
+			q.updated = said.Value
+		}
 		return
 	}
 	q.updated, q.version = said.Value, said.Number
@@ -249,7 +252,8 @@ func addToCounter(counter []byte, amount int64) ([]byte, yr.Code) {
 
 // saveUpdate saves the result of a durable update once the replica has it, and then responds. All changes of a counter
 // or lock so reach the second level from one node, which knows the stored revision and needs one commit instead of two.
-// If the save fails or the slot moves, the response keeps the record, and its receiver saves it like any other write.
+// If the slot moves, the response keeps the record, and its receiver saves it like any other write. A save that fails is
+// not left to the receiver: its attempt could end after the rollback, and replace another update of the same value.
 func (n *Node) saveUpdate(a *asked, at yr.Slot, key, response []byte) {
 	var said wire.KeyItem
 	next(response, &said)
@@ -259,12 +263,17 @@ func (n *Node) saveUpdate(a *asked, at yr.Slot, key, response []byte) {
 		s := &n.slots[at]
 		latest, _ := n.records.table.Get(at, key)
 		isCurrent := s.open && n.mayServe(s) && latest.Version == r.Version && latest.Object.IsZero()
-		if err == nil && isCurrent {
+		switch {
+		case err == nil && isCurrent:
 			said.Record, said.Nested = false, nil
 			_ = n.markSaved(at, &wire.KeyItem{Key: key, Number: r.Version}, true) // it refuses only other versions
 			n.replicas.promise.forget()
 			n.resume(at, key)
-		} else if err == nil { // the key may have been deleted, and the receiver may be gone
+		case isCurrent:
+			failure := wire.KeyItem{Index: said.Index, Code: int32(yr.CodeOf(err)), Value: said.Value}
+			n.asking.rollBack(key, r.Version, func() { n.reply(a, 1, wire.AppendKeyItem(nil, &failure)) })
+			return
+		case err == nil: // the key may have been deleted, and the receiver may be gone
 			n.expectSave(at, key, unknownSave)
 			n.asking.tellSaved(key, &r, false, func(yr.Code) {})
 		}

@@ -88,14 +88,56 @@ func TestNoIncrementBuildsOnAWriteThatIsRolledBack(t *testing.T) {
 	results.begin(n.Node, yr.WriteThrough)
 	results.begin(n.Node, yr.WriteThrough)
 	s.full = true
-	s.step() // the home tries
-	s.step() // and then the writer
+	s.step()
 	s.full = false
 	s.do()
 	n.after(time.Second)
 	s.do()
 	results.want(t, "responses", yr.Communication, 1)
 	want(t, "saved", string(s.kept["k"].Value), "1")
+}
+
+func TestNoTwoIncrementsGetTheSameSumAfterAFullDisk(t *testing.T) {
+	w := fourOnShelf(t)
+	incrementAtHome(t, w, 1)
+	home, writer := w.homeOf("k"), w.others("k")[0]
+	writer.slowSave, w.shelf.full = 4*time.Second, true
+	var results increments
+	for range 2 {
+		stored := w.shelf.kept["k"]
+		home.act(home.life, func() { home.Restore("", []byte("k"), stored.Version, &keys.Binding{Value: stored.Value}, func() {}) })
+		writer.act(writer.life, func() { results.begin(writer.Node, yr.WriteThrough) })
+		w.run(100 * time.Millisecond)
+		home.act(home.life, func() { home.Get(&keys.Get{Keys: list("k")}, func([]keys.Found) {}) }) // it causes a rollback
+		w.run(1500 * time.Millisecond)
+	}
+	w.shelf.full = false
+	w.run(10 * time.Second)
+	results.want(t, "responses", yr.Communication, yr.Communication)
+	want(t, "saved", string(w.shelf.kept["k"].Value), "1")
+}
+
+func TestAWriteThatAnIncrementHasSkippedIsNotAcknowledged(t *testing.T) {
+	w := fourOnShelf(t)
+	incrementAtHome(t, w, 1)
+	home, writer, stored := w.homeOf("k"), w.others("k")[0], w.shelf.kept["k"]
+	writer.slowSave, w.shelf.full = 4*time.Second, true
+	var results increments
+	writer.act(writer.life, func() {
+		writes := []keys.Write{{Key: []byte("k"), Binding: keys.Binding{Value: []byte("100")}}}
+		writer.Set(&keys.Set{Mode: yr.WriteThrough, Consistency: yr.Causal, Writes: writes}, func(_ []keys.Outcome, err error) {
+			results = append(results, yr.CodeOf(err))
+		})
+	})
+	w.run(100 * time.Millisecond)
+	home.act(home.life, func() { home.Get(&keys.Get{Keys: list("k")}, func([]keys.Found) {}) }) // it causes a rollback
+	w.run(1500 * time.Millisecond)
+	w.shelf.full = false
+	home.act(home.life, func() { home.Restore("", []byte("k"), stored.Version, &keys.Binding{Value: stored.Value}, func() {}) })
+	home.act(home.life, func() { results.begin(home.Node, yr.WriteThrough) })
+	w.run(10 * time.Second)
+	results.want(t, "the sum and the write's response", 2, yr.Communication)
+	want(t, "saved", string(w.shelf.kept["k"].Value), "2")
 }
 
 func TestAHomeSavesTheValueOfAWriterThatIsGone(t *testing.T) {
