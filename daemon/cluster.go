@@ -210,11 +210,12 @@ func (m member) Open(ctx context.Context) error {
 		return "a master (" + states + ")"
 	}))
 	defer d.waiting.waitingFor.Store(nil)
+	joining, cancel := context.WithCancel(ctx)
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	defer cancel()
+	probing.Go(func() { d.renewWhileUnreachable(joining) })
 	if !d.plan.Master {
-		joining, cancel := context.WithCancel(ctx)
-		var probing sync.WaitGroup
-		defer probing.Wait()
-		defer cancel()
 		probing.Go(func() {
 			for ; joining.Err() == nil; retry.Sleep(joining, probeTimeout) {
 				d.leaveReplacedCluster(joining)

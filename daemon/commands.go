@@ -92,16 +92,25 @@ func (c commands) masterViews(ctx context.Context) ([]voters.View, error) {
 	return voters.Views(nodes, members), err
 }
 
+// RemoveMaster also finishes a removal that was interrupted after it had taken the master's votes.
 func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 	views, err := c.masterViews(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.d.masters.voters.Remove(ctx, node, views); err != nil {
+	nodes, err := c.d.client.Nodes(ctx)
+	if err != nil {
 		return err
 	}
-	if at := slices.IndexFunc(views, func(v voters.View) bool { return v.Node == node }); at >= 0 {
-		c.giveUpUnlessRunning(ctx, views[at])
+	if err := c.d.masters.voters.Remove(ctx, node, views); err != nil {
+		isListed := slices.ContainsFunc(views, func(v voters.View) bool { return v.Node == node })
+		wasInterrupted := yr.CodeOf(err) == yr.ParamInvalid && !isListed && c.hasCredentialOfMaster(ctx, node)
+		if !wasInterrupted {
+			return err
+		}
+	}
+	if at := slices.IndexFunc(nodes, func(n yr.NodeView) bool { return n.ID == node }); at >= 0 {
+		c.giveUpUnlessRunning(ctx, nodes[at])
 	}
 	if c.d.credentials == nil {
 		return nil
@@ -112,17 +121,26 @@ func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 	return nil
 }
 
+func (c commands) hasCredentialOfMaster(ctx context.Context, node yr.Node) bool {
+	if c.d.credentials == nil {
+		return false
+	}
+	holders, err := c.d.credentials.Holders(ctx)
+	isOfMaster := func(h credential.Holder) bool { return h.Node == node && h.Master && !h.Leaving }
+	return err == nil && slices.ContainsFunc(holders.Items, isOfMaster)
+}
+
 // giveUpUnlessRunning waits for a master that has only just failed, because the leader still counts its last heartbeat.
 // If the leader keeps refusing, the node's own timeout gives it up.
-func (c commands) giveUpUnlessRunning(ctx context.Context, removed voters.View) {
+func (c commands) giveUpUnlessRunning(ctx context.Context, removed yr.NodeView) {
 	const patience, interval = 15 * time.Second, 250 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if c.d.client.GiveUp(ctx, removed.Node) == nil || removed.State == yr.NodeLost {
+	if c.d.client.GiveUp(ctx, removed.ID) == nil || removed.State == yr.NodeLost {
 		return
 	}
-	for !c.d.runs(ctx, removed.Node, removed.Address) && retry.Sleep(ctx, interval) {
-		if c.d.client.GiveUp(ctx, removed.Node) == nil {
+	for !c.d.runs(ctx, removed.ID, removed.Address) && retry.Sleep(ctx, interval) {
+		if c.d.client.GiveUp(ctx, removed.ID) == nil {
 			return
 		}
 	}

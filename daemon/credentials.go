@@ -15,6 +15,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/edition"
 	"yr/pkg/keyring"
+	"yr/pkg/retry"
 	"yr/pkg/secrets"
 	"yr/pkg/telemetry"
 	"yr/pkg/tokens"
@@ -25,8 +26,9 @@ const (
 	syncProtocol        = "sync-credentials" // apply the present step of the rotation
 	masterNamesProtocol = "master-names"     // which masters are there, running or not?
 
-	syncTimeout = 20 * time.Second // a master may restart its etcd
-	etcdTLSDir  = "etcd-tls"
+	syncTimeout   = 20 * time.Second // a master may restart its etcd
+	renewInterval = time.Second
+	etcdTLSDir    = "etcd-tls"
 )
 
 // loadKeyring comes before any connection. Temporary nodes and dscli's workers have no key, and keep their token.
@@ -139,6 +141,19 @@ func (d *Daemon) followRenewals(life context.Context) {
 			if err := d.reloadEtcdAuthority(life); err != nil && life.Err() == nil {
 				logf("the registry is not ready after its authority was replaced: %v", err)
 			}
+		}
+	}
+}
+
+// renewWhileUnreachable asks the masters for a new token while the leader cannot connect to this joining node.
+// A rotation may have ended since this node connected, and that connection stays open, so no handshake would show it.
+func (d *Daemon) renewWhileUnreachable(joining context.Context) {
+	for d.keyring.Key() != nil && retry.Sleep(joining, renewInterval) {
+		if d.client.Unreachable() == "" {
+			continue
+		}
+		for _, address := range d.voters() {
+			_ = d.peers.RenewFrom(joining, address) // the registration reports what remains wrong
 		}
 	}
 }

@@ -105,7 +105,15 @@ func TestLongARotationOutlivesItsLeader(t *testing.T) {
 
 	gone := c.Others(c.Leader(), worker)[0]
 	gone.PowerOff()
-	worker.MustYr("masters", "remove", gone.Name)
+	interrupted := worker.Command(worker.Binary, "--log-dir-prefix", worker.Prefix, "masters", "remove", gone.Name)
+	harness.Eventually(t, "the loss of its vote", func() (bool, string) {
+		listed := worker.Yr("masters", "list")
+		return listed.Code == 0 && !strings.Contains(listed.Out, gone.Host.Address+":"), listed.String()
+	})
+	interrupted.Kill() // it waits until the leader has missed the heartbeats
+	if again := worker.Yr("masters", "remove", gone.Name); again.Code != 0 {
+		require.Contains(t, again.Err, "is no master") // the first command has finished after all
+	}
 	harness.Eventually(t, "the revocation", func() (bool, string) {
 		log := worker.Yr("audit").Out
 		return strings.Contains(log, "REMOVE node "+gone.Name), log

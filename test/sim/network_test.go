@@ -32,6 +32,8 @@ type machine struct {
 	ip      netip.Addr
 	off     bool
 	sockets map[string]*socket // by address or path
+
+	refusesConnections bool // as a firewall does; open ones go on
 }
 
 // process owns connections. Its goroutines cannot be stopped, so a pause or an end takes effect at its I/O.
@@ -181,7 +183,7 @@ func (p *process) dial(ctx context.Context, kind, address string) (net.Conn, err
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := to.sockets[address]
-	if s == nil || s.owner.ended() || p.ended() {
+	if s == nil || s.owner.ended() || p.ended() || to.refusesConnections && to != p.machine {
 		return failed(syscall.ECONNREFUSED)
 	}
 	ours, theirs := connect(p, s.owner)
