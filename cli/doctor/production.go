@@ -197,7 +197,7 @@ func (cl cluster) lastScrape(ctx context.Context) (time.Time, error) {
 func (cl cluster) checkUpgrades(ctx context.Context, c check) error {
 	var versions []string
 	for _, n := range cl.nodes {
-		if n.Version != "" {
+		if n.Version != "" && n.State.IsMember() { // a restored cluster also lists the nodes of its backup
 			versions = append(versions, n.Version)
 		}
 	}

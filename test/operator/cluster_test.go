@@ -56,6 +56,8 @@ type state struct {
 	hasTLS  bool
 	token   string
 	tenants map[string]tenant
+
+	lacksSettings bool // of a backup: the last release has taken it, which stores no schedule of backups
 }
 
 func (s state) clone() state {

@@ -227,6 +227,7 @@ func (l *life) backUp() {
 	l.follow(l.block("disaster-recovery.md", "Taking backups", 0)...)
 	l.client.close()
 	before.allowWritesOf(l.tenants) // the backup has some of the writes of its time
+	before.lacksSettings = l.roles["m1"].Binary == l.released
 	l.saved = &before
 }
 
@@ -257,7 +258,11 @@ func (l *life) restoreOntoMasters() {
 	l.state = l.saved.clone()
 	l.allowWritesOf(later) // a node may have later files
 	l.giveToken(l.members()...)
-	l.follow(l.block("disaster-recovery.md", "Onto three masters", 0)...)
+	lines := l.block("disaster-recovery.md", "Onto three masters", 0)
+	if l.saved.lacksSettings || l.roles["m1"].Binary == l.released {
+		lines[len(lines)-1] += ` -s 'values.backup.dir="/backup"' -s values.backup.interval_seconds=20`
+	}
+	l.follow(lines...)
 	l.follow(l.block("production.md", "Start three masters", 2)[0])
 	for name := range l.tenants {
 		l.giveUpStream(name)
