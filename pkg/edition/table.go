@@ -342,7 +342,7 @@ var table = []Change{
 	},
 	{
 		Rule: JavaCoercions, Scope: Program, Since: "0.6", Option: "a parameter or field of the type `Object`",
-		Old: "Java converts between text, numbers, booleans and `null`, such as empty text to 0",
+		Old: "Java converts between text, numbers, booleans and `null`, such as empty text to 0, and wraps a `byte`",
 		New: "a value of another type is an error",
 	},
 }

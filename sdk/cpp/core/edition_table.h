@@ -137,7 +137,7 @@ constexpr Rule kCppMembers{"cpp-members", "0.6",
     "C++ drops the last members of a value if its class with `YR_STATE` has fewer",
     "such a value is an error"};
 constexpr Rule kJavaCoercions{"java-coercions", "0.6",
-    "Java converts between text, numbers, booleans and `null`, such as empty text to 0",
+    "Java converts between text, numbers, booleans and `null`, such as empty text to 0, and wraps a `byte`",
     "a value of another type is an error"};
 
 constexpr Rule kRules[] = {

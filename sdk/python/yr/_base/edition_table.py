@@ -262,7 +262,7 @@ CHANGES = {
     ),
     Rule.JAVA_COERCIONS: (
         "0.6",
-        "Java converts between text, numbers, booleans and `null`, such as empty text to 0",
+        "Java converts between text, numbers, booleans and `null`, such as empty text to 0, and wraps a `byte`",
         "a value of another type is an error",
     ),
 }

@@ -59,8 +59,8 @@ final class Coercions {
     }
   }
 
-  private static <T> T read(ObjectMapper mapper, Input input, Type type) throws IOException {
-    try (JsonParser parser = new ExactNumbers(input.open(mapper))) {
+  private <T> T read(ObjectMapper mapper, Input input, Type type) throws IOException {
+    try (JsonParser parser = new ExactNumbers(input.open(mapper), mapper != strict)) {
       return mapper.readValue(parser, mapper.constructType(type));
     }
   }

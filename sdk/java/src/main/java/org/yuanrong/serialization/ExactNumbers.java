@@ -3,18 +3,26 @@ package org.yuanrong.serialization;
 import com.fasterxml.jackson.core.JsonParseException;
 import com.fasterxml.jackson.core.JsonParser;
 import com.fasterxml.jackson.core.util.JsonParserDelegate;
+import com.fasterxml.jackson.databind.JsonMappingException;
 import java.io.IOException;
 
 /** Refuses a number that its type cannot hold. The MessagePack parser would cut it silently. */
 final class ExactNumbers extends JsonParserDelegate {
-  ExactNumbers(JsonParser parser) {
+  private final boolean wrapsBytes; // Jackson reads 128 to 255 as negative bytes
+
+  ExactNumbers(JsonParser parser, boolean wrapsBytes) {
     super(parser);
+    this.wrapsBytes = wrapsBytes;
   }
 
   @Override
   public byte getByteValue() throws IOException {
-    getIntValue();
-    return super.getByteValue();
+    int n = getIntValue();
+    byte narrow = super.getByteValue();
+    if (narrow != n && !wrapsBytes) {
+      throw JsonMappingException.from(this, n + " does not fit into a byte");
+    }
+    return narrow;
   }
 
   @Override
