@@ -15,6 +15,7 @@ from .trips import EPOCH, Trip
 NAMES = {"Python": "python", "Go": "go", "C++": "cpp", "Java": "java", "tasks": "tasks"}
 # C++ declares a duration as an integer, and an int in Python is no time.
 DECLARED_AS_INTEGER = {"cpp": ["duration"], "python": ["time", "duration"], "tasks": ["time", "duration"]}
+GO_KINDS_WITH_NIL = "bytes", "list", "map"
 
 # The rows that the comparison can recognize, by their first and last cells.
 AS_LIST = "a record", "a list of its fields"
@@ -87,6 +88,8 @@ class Comparison:
 
     def of(self, sent: Type, value: Any, read: Type, arrived: Any) -> Iterator[Row]:
         """Yields what has happened to a value. Where no row describes that, it makes one up that no table has."""
+        if value is None and self.trip.receiver == "go" and read.kind in GO_KINDS_WITH_NIL and not arrived:
+            return  # the Go program prints nil as empty
         if value is None or arrived is None:
             if value is not arrived:
                 yield COERCED if sent != read else (sent.kind, "None, or no longer None")
