@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from node import ROOT, build
-from value_trips import verdict
+from value_trips import model, verdict
 from value_trips.trips import Run, Trip
 
 FAILED_SEEDS = ROOT / "test" / "failed-seeds.txt"
@@ -49,16 +49,28 @@ def faults(trips: list[Trip]) -> dict[tuple[verdict.Row, str, str], Trip]:
     return {(row, trip.sender, trip.receiver): trip for trip in trips for row in verdict.explain(trip, table)[0]}
 
 
+def describe_faults(trips: list[Trip]) -> list[str]:
+    return [
+        f"{trip.path}, {sender} to {receiver}: {what}: {how}\n{trip.value!r}\n{trip.error[:500] or repr(trip.arrived)}"
+        for ((what, how), sender, receiver), trip in faults(trips).items()
+    ]
+
+
 @pytest.mark.parametrize("seed", chosen_seeds())
 def test_generated_values_arrive_as_the_manual_says(trips: TripsOfSeed, seed: int) -> None:
-    unknown = [
-        f"{trip.path}, {sender} to {receiver}: {what}: {how}\n{trip.value!r}\n{trip.error[:500] or repr(trip.arrived)}"
-        for ((what, how), sender, receiver), trip in faults(trips(seed)).items()
-    ]
+    unknown = describe_faults(trips(seed))
     if unknown and seed not in usual_seeds():
         with FAILED_SEEDS.open("a") as file:
             print(SEEDED_TEST, seed, file=file)
     assert not unknown, f"`make soak-values SEED={seed}` repeats this:\n\n" + "\n\n".join(unknown)
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("trips")
+@pytest.mark.parametrize("kind", [kind for kind in model.SAMPLES if kind != "duration"])
+def test_every_change_of_a_type_arrives_as_the_manual_says(tmp_path: Path, kind: str) -> None:
+    unknown = describe_faults(Run(FIXED_SEED, tmp_path, retyped=kind).trips())
+    assert not unknown, "\n\n".join(unknown)
 
 
 def test_each_row_of_the_table_happens(trips: TripsOfSeed) -> None:

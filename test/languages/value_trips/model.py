@@ -68,7 +68,9 @@ def around(kind: str, *parts: Type) -> Type:
 
 
 class Generator:
-    def __init__(self, seed: int) -> None:
+    """``retyped`` names a kind whose fields also change to every other type, of which a seed draws only one."""
+
+    def __init__(self, seed: int, retyped: str = "") -> None:
         self.random = random.Random(seed)
         self.records: list[Record] = []
         self.named = 0
@@ -84,8 +86,12 @@ class Generator:
             self.add_changed("retype", Type(before), Type(after))
         for change in CHANGES:
             leaf = self.random.choice(self.leaves)
-            others = [each for each in [*self.leaves, around("optional", leaf), around("list", leaf)] if each != leaf]
-            self.add_changed(change, leaf, self.random.choice(others))
+            self.add_changed(change, leaf, self.random.choice(self.others(leaf)))
+        for other in self.others(Type(retyped)) if retyped else ():
+            self.add_changed("retype", Type(retyped), other)
+
+    def others(self, leaf: Type) -> list[Type]:
+        return [each for each in [*self.leaves, around("optional", leaf), around("list", leaf)] if each != leaf]
 
     def name(self) -> str:
         """No name is a part of another one, so an error names at most the field that it means."""

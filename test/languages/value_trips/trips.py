@@ -96,8 +96,8 @@ def finish(trip: Trip, send: Callable[[], str]) -> Trip:
 
 
 class Run:
-    def __init__(self, seed: int, folder: Path) -> None:
-        self.generator = model.Generator(seed)
+    def __init__(self, seed: int, folder: Path, retyped: str = "") -> None:
+        self.generator = model.Generator(seed, retyped)
         self.records = self.generator.records
         self.folder = folder
         self.keys = itertools.count()

@@ -144,6 +144,8 @@ class Comparison:
             return
         if numbers and retyped and value == arrived:
             return
+        if (sent.kind, kind) == ("list", "bytes") and value == list(arrived):  # Go's and Java's bytes are such lists
+            return
         if sent.kind == kind in ("time", "duration") and arrived % 1000 == 0 and abs(value - arrived) < 1000:
             yield MICROSECONDS
         elif sent.kind == "duration" and kind == "int64" and value == arrived:
