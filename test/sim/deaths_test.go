@@ -226,3 +226,13 @@ func (n *node) daemonEndedSince(since time.Time) (ended bool) {
 	n.cluster.observe(func(d *deaths) { ended = !d.of(n.name).crashed.Before(since) })
 	return ended
 }
+
+// anyDisturbedSince reports whether a node was gone, paused or cut off after a moment.
+func (s *simulation) anyDisturbedSince(since time.Time) (found bool) {
+	s.observe(func(d *deaths) {
+		for _, h := range d.nodes {
+			found = found || h.disturbed.After(since)
+		}
+	})
+	return found
+}

@@ -58,15 +58,19 @@ func (l *launcher) failStart(w *worker, cause error) {
 	l.options.OnStarted(w.spec.Worker, 0, cause)
 }
 
-// unpack makes the node's copy of a worker's package. Only a full disk may prevent that.
+// unpack makes the node's copy of a worker's package. Only a full disk or an outage of the records may prevent that.
 func (l *launcher) unpack(w *worker) error {
 	env, err := launch.ParseRuntimeEnv(w.spec.RuntimeEnv)
 	check(err)
 	if !packages.IsStored(env.WorkingDir) {
 		return nil
 	}
+	began := time.Now()
 	dir, err := l.options.Unpack(l.daemon.ctx, w.spec.Tenant, env.WorkingDir, packages.Owner{Job: env.CopyFor})
 	if yr.CodeOf(err) == yr.DiskFull && l.node.disk.nearlyFull.Load()+l.node.disk.full.Load() > 0 {
+		return err
+	}
+	if yr.CodeOf(err) == yr.Communication && l.node.cluster.anyDisturbedSince(began) {
 		return err
 	}
 	if err != nil && !l.daemon.ended() {
