@@ -41,6 +41,39 @@ func TestManyCrashesOfGenerators(t *testing.T) {
 	})
 }
 
+// One daemon is away while calls end on the other node. Then both recover at the same time.
+func TestManyCrashesOfBothDaemons(t *testing.T) {
+	simulateSeeds(t, 1, func(t *testing.T, seed uint64) {
+		withTenant := func(s *simulation) { s.chosen.tenant = "acme" }
+		s, r := startCluster(t, seed, 1, 1, withTenant), newRandom(seed, 0)
+		l, objects := &load{simulation: s}, newObjectLoad(s)
+		for range 4 {
+			l.kinds = append(l.kinds, &kind{name: "objects", workload: objects})
+		}
+		for range 30 {
+			first := pick(r, l.all())
+			second := l.others(first)[0]
+			for range 3 {
+				l.burst()
+				time.Sleep(r.between(0, time.Second))
+			}
+			l.burst()
+			first.crashDaemon()
+			reconnect := partition(true, true)(l, first, r)
+			time.Sleep(r.between(0, longestWork))
+			l.burst()
+			time.Sleep(r.between(0, 5*time.Millisecond))
+			second.crashDaemon()
+			if r.intN(3) > 0 {
+				first.crashDaemon()
+			}
+			reconnect()
+			l.running.Wait()
+			l.awaitHealthy()
+		}
+	})
+}
+
 func (l *load) crashUnderPressure(victim *node, r *random) {
 	l.burst()
 	l.burst()

@@ -23,7 +23,8 @@ import (
 const (
 	maxStartTime = 300 * time.Millisecond // of a Python process that imports its code
 	longestWork  = 3 * time.Second
-	keptResults  = 64 // inline ones
+	keptResults  = 64   // inline ones
+	keptFinished = 1024 // as the protocol demands
 )
 
 // object is the instance that a worker hosts.
@@ -48,6 +49,7 @@ type worker struct {
 	instance    object
 	queue       []*delivery // not started
 	running     [][]byte    // IDs
+	finished    [][]byte    // likewise; their results may have been dropped
 	lastStarted uint64
 	yielding    bool
 	generators  map[yr.ID]chan uint64 // the TAKEN frames for each running one
@@ -99,7 +101,9 @@ func (w *worker) state() *wirepb.WorkerState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.resuming, w.queue, w.yielding = true, nil, false
-	state := &wirepb.WorkerState{Assignment: w.assignment, Running: slices.Clone(w.running), LastDelivery: w.lastStarted}
+	state := &wirepb.WorkerState{
+		Assignment: w.assignment, Running: slices.Clone(w.running), Finished: slices.Clone(w.finished), LastDelivery: w.lastStarted,
+	}
 	if w.instance != nil {
 		state.InstanceState = uint32(yr.StateRunning)
 	}
@@ -201,6 +205,7 @@ func (w *worker) execute(d *delivery, instance object) {
 	w.instance = instance
 	delete(w.generators, d.ID)
 	w.running = slices.DeleteFunc(w.running, func(id []byte) bool { return yr.ID(id) == d.ID })
+	w.finished = append(w.finished[max(0, len(w.finished)+1-keptFinished):], d.ID[:])
 	w.sendResult(wire.AppendResult(nil, d.Corr, d.ID, values), r)
 	w.startNext()
 }
