@@ -69,6 +69,8 @@ type Job struct {
 	over   bool
 	onOver []func()
 
+	endIsAssumed bool // only Driverless has ended it, so its program may still run on another node
+
 	packages map[string]bool // URIs that its functions and instances name
 }
 
@@ -181,7 +183,9 @@ func (t *Table) Recover(p *peers.Peer, m *wirepb.JobInfo) *Job {
 // Driverless returns the job of a detached instance. It counts as ended unless this node knows that it runs.
 func (t *Table) Driverless(m *wirepb.JobInfo) *Job {
 	j := t.Ensure(m)
-	j.ended = j.ended || j.parts[Driver] == 0 && j.home == nil
+	if !j.ended && j.parts[Driver] == 0 && j.home == nil {
+		j.ended, j.endIsAssumed = true, true
+	}
 	return j
 }
 
@@ -202,7 +206,7 @@ func (t *Table) ResyncMirrors(p *peers.Peer) {
 // ResyncEnds repeats the ends of jobs that a restarted peer has not confirmed.
 func (t *Table) ResyncEnds(p *peers.Peer) {
 	for _, j := range t.jobs {
-		if j.ended && j.active[p] {
+		if j.ended && !j.endIsAssumed && j.active[p] {
 			p.Send(wire.JobEnd, 0, &wirepb.JobEnd{Job: string(j.ID), Reason: "its job has ended"})
 		}
 	}
@@ -298,7 +302,7 @@ func (j *Job) Add(part Part, delta int) { j.parts[part] += delta }
 func (j *Job) Count(part Part) int { return j.parts[part] }
 
 // End marks the job as ended. The caller stops its parts.
-func (j *Job) End() { j.ended = true }
+func (j *Job) End() { j.ended, j.endIsAssumed = true, false }
 
 // EndOnPeers has the peers stop their parts of the job.
 func (j *Job) EndOnPeers(reason string) {

@@ -135,3 +135,53 @@ func TestAnExpendableInstanceIsReplacedWhileItsHomeIsUnreachable(t *testing.T) {
 		create(l.founder, 2) // it needs the name and the licenses of the first
 	})
 }
+
+// reviveOnMaster creates a detached instance on a host. The master becomes its home while its creator's node is cut off.
+func (l *load) reviveOnMaster(ctx context.Context, c *sdk.Client, creator, host *node) {
+	options := on(host)
+	options.Name, options.Detached, options.RecoverRetryTimes = "revived", true, 100
+	_, err := c.Class("recoverable", "Visitor").With(options).Create(ctx, 0)
+	check(err)
+	time.Sleep(2 * time.Second)
+	reconnect := partition(true, true)(l, creator, nil)
+	time.Sleep(10 * time.Second)
+	reconnect()
+	l.awaitHealthy()
+	time.Sleep(5 * time.Second)
+}
+
+// The node that has revived an instance counts its job as ended. A restarted daemon must not learn that from it.
+func TestAProgramOutlivesACrashBesideItsRevivedInstance(t *testing.T) {
+	scenario(t, 1, 1, func(t *testing.T, l *load) {
+		n := l.all()[1]
+		check(n.withProgram(func(p *program) error {
+			return p.use(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+				l.reviveOnMaster(ctx, c, n, n)
+				p.setPaused(true) // it resumes after the master has reported to the new daemon
+				n.crashDaemon()
+				time.Sleep(2 * time.Second)
+				p.setPaused(false)
+				return callLoad{l.simulation}.expect(ctx, c.Function("work", "double").Call(ctx, 21), 42)
+			})
+		}))
+	})
+}
+
+func TestAProgramsInstanceOutlivesACrashBesideItsRevivedInstance(t *testing.T) {
+	for name, crashed := range map[string]int{"of_the_new_home": 0, "of_the_host": 2} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				creator, host := l.all()[1], l.all()[2]
+				check(creator.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+					l.reviveOnMaster(ctx, c, creator, host)
+					counter, err := c.Class("work", "Counter").With(on(host)).Create(ctx)
+					check(err)
+					check(callLoad{l.simulation}.expect(ctx, counter.Call(ctx, "increment", 0, 1), 1))
+					l.all()[crashed].crashDaemon()
+					time.Sleep(10 * time.Second)
+					return callLoad{l.simulation}.expect(ctx, counter.Call(ctx, "increment", 0, 2), 2)
+				}))
+			})
+		})
+	}
+}
