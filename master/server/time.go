@@ -89,6 +89,9 @@ func (s *Server) awaitFinalTime(ctx context.Context, r *reign, node yr.Node, mic
 		s.options.Log.Error().Str("node", string(node)).Stringer("by", lag.Round(time.Second)).
 			Msg("the cluster time has fallen behind a node that was cut off, so older keys expire late; see `yr health`")
 	}
+	if ctx.Err() == nil && r.life.Err() == nil {
+		s.options.Clock.Settle()
+	}
 	return ctx.Err()
 }
 

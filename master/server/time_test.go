@@ -116,6 +116,21 @@ func TestARebootedLeaderDoesNotWaitWhenNoMemberKnowsTheTime(t *testing.T) {
 	})
 }
 
+func TestALeaderThatIsElectedAgainWaitsForTheTimeUntilItIsFinal(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		w.join("a")
+		w.net.cable("a", false)
+		defer w.net.cable("a", true)
+		w.rebootOnlyMaster(15 * time.Minute)
+		for _, wait := range []time.Duration{30 * time.Second, 0} {
+			w.election.set("m0")
+			pass(time.Millisecond)
+			require.InDelta(t, wait.Seconds(), w.masters["m0"].server.TimeWaitLeft().Seconds(), 0.01)
+			pass(wait)
+		}
+	})
+}
+
 func TestTheWaitForAnAbsentNodeEndsBeforeTheStartTimeout(t *testing.T) {
 	for startTimeout, wait := range map[time.Duration]time.Duration{
 		0: 4 * time.Second, 10 * time.Second: 5 * time.Second, 15 * time.Minute: 30 * time.Second,

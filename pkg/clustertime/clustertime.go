@@ -20,8 +20,9 @@ type Clock struct {
 	Uptime    func() Uptime    // nil: it is unknown
 	Suspended suspend.Counter  // nil: the machine is never suspended
 
-	base    atomic.Pointer[reading] // nil while no leader has told the time
-	lastLag atomic.Pointer[Lag]
+	base        atomic.Pointer[reading] // nil while no leader has told the time
+	mayBeBehind atomic.Bool             // from Lead until Settle or Follow
+	lastLag     atomic.Pointer[Lag]
 }
 
 // Lag says that a leader has met a node with a later time when its own could no longer jump ahead.
@@ -88,6 +89,7 @@ func (c *Clock) Follow(micros int64, sent, received time.Time) {
 	if micros == 0 {
 		return
 	}
+	c.Settle()
 	took := received.Sub(sent) + c.SuspendedAt(received) - c.SuspendedAt(sent)
 	own, earliest := c.At(received), time.UnixMicro(micros)
 	latest := earliest.Add(took + time.Microsecond) // the reading is rounded down
@@ -102,10 +104,10 @@ func (c *Clock) Follow(micros int64, sent, received time.Time) {
 }
 
 // Lead makes this clock the cluster's. It reports whether it has resumed at the checkpoint without knowing its age.
-// A node that has kept running then has a later time; see CatchUp.
+// A node that has kept running then has a later time; see CatchUp. That also holds in a later term, until Settle.
 func (c *Clock) Lead(last Checkpoint, now time.Time) (mayBeBehind bool) {
 	if c.base.Load() != nil {
-		return false
+		return c.mayBeBehind.Load()
 	}
 	resumed, up := time.UnixMicro(last.Micros), c.uptime()
 	switch {
@@ -117,8 +119,12 @@ func (c *Clock) Lead(last Checkpoint, now time.Time) (mayBeBehind bool) {
 		mayBeBehind = true
 	}
 	c.set(resumed, now)
+	c.mayBeBehind.Store(mayBeBehind)
 	return mayBeBehind
 }
+
+// Settle records that the time is in use, and so must no longer jump ahead.
+func (c *Clock) Settle() { c.mayBeBehind.Store(false) }
 
 // agreement is how far apart two readings may be and still count as the same time.
 const agreement = 100 * time.Millisecond
