@@ -25,8 +25,9 @@ import (
 //	<slot>/<name>/<version>    whole and synced, never changed
 //	<slot>/<name>/.<random>    being written, or left by a crash
 type directory struct {
-	path  string
-	known [yr.Slots]atomic.Bool // slots whose directory is there for good
+	path    string
+	known   [yr.Slots]atomic.Bool               // slots whose directory is there for good
+	readDir func(string) ([]fs.DirEntry, error) // os.ReadDir, unless a test writes during a listing
 }
 
 // staleAfter is when a file that is still being written was left by a crash. It is far
@@ -153,12 +154,36 @@ func (d *directory) open(_ context.Context, slot yr.Slot, name string, version u
 	return f, nil
 }
 
+// emptyListings is how many listings must have no version before a key whose directory exists counts as absent.
+const emptyListings = 3
+
+// list repeats a listing that may be incomplete. Reading a directory is not atomic, so it can miss both a version that
+// is added meanwhile and the one which that version replaces. Versions are removed in ascending order, so no later one
+// has been removed if the last one listed still exists.
 func (d *directory) list(_ context.Context, slot yr.Slot, name string) ([]uint64, error) {
-	dir := d.name(slot, name)
-	entries, err := os.ReadDir(dir) // sorted, and so are versions
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	empty := 0
+	for range mostTries {
+		found, err := d.listOnce(d.name(slot, name))
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil, nil
+		case err != nil:
+			return nil, err
+		case len(found) == 0:
+			if empty++; empty == emptyListings {
+				return nil, nil
+			}
+			continue
+		}
+		if _, err := os.Lstat(d.file(slot, name, found[len(found)-1])); !errors.Is(err, fs.ErrNotExist) {
+			return found, err
+		}
 	}
+	return nil, errKeepsChanging
+}
+
+func (d *directory) listOnce(dir string) ([]uint64, error) {
+	entries, err := d.readDir(dir) // sorted, and so are versions
 	var found []uint64
 	for _, e := range entries {
 		if version, ok := parseVersion(e.Name()); ok {

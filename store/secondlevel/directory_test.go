@@ -49,6 +49,59 @@ func TestWhatCrashesLeaveInADirectoryGoes(t *testing.T) {
 	require.NoError(t, l.Close(t.Context()))
 }
 
+// replacedDuringListings returns a level with a key that another node replaces during the first listings of the key's
+// directory. Such a listing misses both the old and the new version, as POSIX allows.
+func replacedDuringListings(t *testing.T, k Key, listings int) Level {
+	dir := t.TempDir()
+	writer, err := directoryLevel(dir)
+	require.NoError(t, err)
+	version := uint64(1)
+	replace := func() {
+		version++
+		put(t, writer, k, version, "value")
+		require.NoError(t, writer.Close(t.Context())) // waits until the earlier version is removed
+	}
+	replace()
+	return newVersions(&directory{path: filepath.Join(dir, firstArea), readDir: func(path string) ([]os.DirEntry, error) {
+		if listings--; listings < 0 {
+			return os.ReadDir(path)
+		}
+		replace()
+		return nil, nil
+	}})
+}
+
+func TestAKeyThatIsReplacedDuringAListingIsFound(t *testing.T) {
+	k := key("k")
+	reads(t, replacedDuringListings(t, k, emptyListings-1), k, 0, "value")
+	all, err := found(t, replacedDuringListings(t, k, emptyListings-1), k.Slot)
+	require.NoError(t, err)
+	require.Contains(t, all, k.Name)
+}
+
+func TestAListingThatEndsWithARemovedVersionIsRepeated(t *testing.T) {
+	dir, k := t.TempDir(), key("k")
+	writer, err := directoryLevel(dir)
+	require.NoError(t, err)
+	put(t, writer, k, 1, "old")
+	outdated, err := os.ReadDir(filepath.Join(dir, firstArea, slotName(k.Slot), fold(k.Name)))
+	require.NoError(t, err)
+	put(t, writer, k, 3, "new")
+	require.NoError(t, writer.Close(t.Context()))
+	outdatedFor := func(listings int) Level {
+		return newVersions(&directory{path: filepath.Join(dir, firstArea), readDir: func(path string) ([]os.DirEntry, error) {
+			if listings--; listings < 0 {
+				return os.ReadDir(path)
+			}
+			return outdated, nil
+		}})
+	}
+	reads(t, outdatedFor(mostTries-1), k, 2, "new")
+	_, _, err = get(t, outdatedFor(mostTries), k, 2)
+	require.ErrorContains(t, err, errKeepsChanging.Error())
+	require.NotEqual(t, yr.ObjectNotFound, yr.CodeOf(err))
+}
+
 func TestAFullDirectorySaysSoAndKeepsWhatItHas(t *testing.T) {
 	dir := t.TempDir()
 	disk, err := fault.Mount(dir, 1<<20)

@@ -17,7 +17,9 @@ type share string
 
 func (s share) String() string { return "directory " + string(s) }
 
-func (s share) shelf(area string) shelf { return &directory{path: filepath.Join(string(s), area)} }
+func (s share) shelf(area string) shelf {
+	return &directory{path: filepath.Join(string(s), area), readDir: os.ReadDir}
+}
 
 func (s share) readOwner(_ context.Context, area string) ([]byte, error) {
 	if _, err := os.Stat(string(s)); errors.Is(err, fs.ErrNotExist) {

@@ -61,7 +61,11 @@ const (
 
 	whole = math.MaxInt64 // of a version
 	ahead = 64 << 10      // enough for nearly every head
+
+	mostTries = 100 // to find the latest version of a key that is being replaced
 )
+
+var errKeepsChanging = errors.New("its latest version was replaced during every attempt to find it; try again")
 
 func (v *versions) Close(context.Context) error { return v.sweep.Wait() }
 
@@ -153,8 +157,11 @@ func (v *versions) find(ctx context.Context, k Key, version uint64) (kept, *head
 			if err != nil {
 				return nil, nil, nil, err
 			}
-			if len(found) == 0 || found[len(found)-1] < version || try > 100 {
+			if len(found) == 0 || found[len(found)-1] < version {
 				return nil, nil, nil, fs.ErrNotExist
+			}
+			if try > mostTries {
+				return nil, nil, nil, errKeepsChanging
 			}
 			version = found[len(found)-1] // unless it has been replaced until it is opened
 			continue
