@@ -135,6 +135,13 @@ def go_test(name: str, packages: Sequence[str], *flags: str, variant: str = "pla
     return step
 
 
+def long_seeds(name: str, package: str, *flags: str) -> Step:
+    """Returns the step of a test that takes about ten minutes for each seed. Each seed that has failed is kept."""
+    step = go_test(name, [package], *flags, "timeout=0", variant="long")
+    step.commands[0].seconds = 4 * 3600
+    return step
+
+
 def pytest(name: str, *arguments: str) -> Step:
     argv = [str(ROOT / ".venv/bin/python"), "-m", "pytest", "-q", "-p", "no:cacheprovider", "--durations=10"]
     return Step(name, [Command(name, [*argv, *arguments], read_pytest)])
@@ -252,9 +259,7 @@ def long_steps() -> list[Step]:
         *setup("browser", "frameworks", "postgres", "multinode", "task-libraries"),
         *setup("poetry", "guide", "nixl", "pythons 3.9 3.15"),
     )
-    mixed = go_test("mixed", ["test/mixed"], "run=^TestMixed", "timeout=0", variant="long")
-    mixed.commands[0].seconds = 4 * 3600  # each seed that has failed adds about ten minutes
-    mixed = mixed.needing(*SDKS, "make -C test mixed-go mixed-java")
+    mixed = long_seeds("mixed", "test/mixed", "run=^TestMixed").needing(*SDKS, "make -C test mixed-go mixed-java")
     faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")
     faults = faults.needing(*setup("pebble", "stored"))
     old_kernel = pytest("linux-4.18", "examples/python", "test/languages")
@@ -262,7 +267,7 @@ def long_steps() -> list[Step]:
     nixl = pytest("devices-nixl", "test/devices").under("env", "YR_LONG=1", "YR_TEST_TRANSPORT=nixl")
     return [
         faults.with_last_release(),
-        go_test("operator", ["test/operator"], variant="long").with_last_release(),
+        long_seeds("operator", "test/operator").with_last_release(),
         go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus|ADurable)", "timeout=30m", variant="long"),
         go_test("trees-known", ["test/mixed"], "run=^TestTreesOf(Known|Fixed)Faults$", "parallel=4", variant="long"),
         python.with_last_release(),
