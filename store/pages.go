@@ -38,8 +38,11 @@ func (s *Store) EssentialPages(purpose string, size, excess uint64) (*Pages, err
 	size = class(size)
 	if !s.makeRoom(size) {
 		signal(s.short)
-		if excess == 0 || s.charged-s.dying-s.burying+size > s.limit()+excess {
+		if excess == 0 || s.used()+size > s.limit()+excess {
 			return nil, s.full(op+", "+bytes(size), size)
+		}
+		for len(s.free) > 0 { // slabs that writers have returned must not use up the excess
+			s.doom(s.unfree(0))
 		}
 		s.excess = max(s.excess, excess)
 	}

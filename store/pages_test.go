@@ -32,6 +32,24 @@ func TestPagesAreTheDaemonsOwn(t *testing.T) {
 	require.Zero(t, x.Stats().Segments)
 }
 
+func TestAReturnedSlabDoesNotUseUpTheExcessOfEssentialPages(t *testing.T) {
+	x := open(t, Options{Capacity: 8 * mib})
+	_, err := x.Pages("table", 6*mib)
+	require.NoError(t, err)
+	slab, err := x.Lease("", alice, 2*mib, 0)
+	require.NoError(t, err)
+	_, err = x.EssentialPages("table", 2*mib, 2*mib)
+	require.NoError(t, err)
+	require.NoError(t, x.Return(alice, slab.Segment, slab.Generation))
+	require.Positive(t, x.Stats().Warm)
+
+	_, err = x.EssentialPages("table", 2*mib, 2*mib)
+	require.NoError(t, err)
+	require.NoError(t, x.Check())
+	_, err = x.EssentialPages("table", mib, 2*mib)
+	code(t, yr.StoreFull, err)
+}
+
 func TestPagesAreFoundAgainByTheirPurpose(t *testing.T) {
 	kept := parent{}
 	before := New(Options{Capacity: 64 * mib, Keep: kept.keep, Drop: kept.drop})
