@@ -32,6 +32,14 @@ func (s *Store) Overdrawn() bool {
 	return s.used() > s.limit()
 }
 
+// IsEmpty reports whether a segment has no live blob.
+func (s *Store) IsEmpty(segment uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g := s.segments[segment]
+	return g == nil || g.live == 0
+}
+
 // ReserveForRead is Reserve for a copy that can be dropped after it was read. If the machine has the memory, it may
 // exceed the capacity by a quarter, up to maxReadExcess, so that a store from which nothing can leave still serves reads.
 func (s *Store) ReserveForRead(payer Payer, size uint64) (*Reservation, error) {

@@ -1,8 +1,8 @@
 package objects
 
 // A writer that is faster than the disk refills every place that spilling frees, so it never returns a slab. The
-// tables of keys can then grow only beyond the capacity, and soon not at all. So while the store is overdrawn, writers
-// learn of freed places in large batches, which leave whole slabs empty.
+// tables of keys can then grow only beyond the capacity, and soon not at all. So while the store is overdrawn, a writer
+// learns of freed places only when they leave a slab empty, and is asked to return that slab before it writes on.
 
 import (
 	"time"
@@ -10,14 +10,18 @@ import (
 	"yr/pkg/yr"
 )
 
-// maxWithholding bounds how long a writer waits for one batch.
-const maxWithholding = time.Second
+// maxWithholding bounds how long writers wait for freed places if their slabs do not become empty.
+const maxWithholding = 5 * time.Second
 
 // withheld are the freed places that their lessees do not know of yet.
 type withheld struct {
-	places map[yr.ID][]yr.Place // by lessee
-	bytes  uint64
+	places map[leasedSlab][]yr.Place
 	since  time.Time
+}
+
+type leasedSlab struct {
+	lessee  yr.ID
+	segment uint32
 }
 
 // freeSpilled is freePlace for an object that has left memory.
@@ -27,37 +31,43 @@ func (t *Table) freeSpilled(p yr.Place) {
 		return
 	}
 	t.places.remove(p)
-	if t.postponeFree(p) {
-		return
-	}
 	lessee, leased := t.opt.Store.Free(p)
 	if !leased {
 		return
 	}
 	w := &t.withheld
-	if w.places == nil {
-		w.places, w.since = map[yr.ID][]yr.Place{}, t.loop.Now()
+	if len(w.places) == 0 {
+		w.places, w.since = map[leasedSlab][]yr.Place{}, t.loop.Now()
 		t.loop.Wake()
 	}
-	w.places[lessee] = append(w.places[lessee], p)
-	w.bytes += p.Length
+	slab := leasedSlab{lessee, p.Segment}
+	w.places[slab] = append(w.places[slab], p)
 }
 
-// releaseWithheld sends the batch if it is due, and reports whether one is still waiting.
+// releaseWithheld sends the places that are due, and reports whether others are still withheld.
 func (t *Table) releaseWithheld() (waiting bool) {
-	w := t.withheld
-	if w.places == nil {
+	w := &t.withheld
+	if len(w.places) == 0 {
 		return false
 	}
-	if isGrowing := t.spill.Leaving() > 0; isGrowing && w.bytes < t.Capacity()/3 && t.loop.Since(w.since) < maxWithholding {
-		return true
-	}
-	t.withheld = withheld{}
-	for lessee, places := range w.places {
-		for _, p := range places {
-			t.SendFreed(lessee, p)
+	isSpilling := t.spill.Busy() || t.spill.Leaving() > 0
+	allAreDue := !isSpilling || !t.opt.Store.Overdrawn() || t.loop.Since(w.since) >= maxWithholding
+	var told []*Client
+	for slab, places := range w.places {
+		if !allAreDue && !t.opt.Store.IsEmpty(slab.segment) {
+			continue
+		}
+		delete(w.places, slab)
+		if c := t.queueFreed(slab.lessee, places...); c != nil {
+			c.QueueFreed()
+			told = append(told, c)
 		}
 	}
-	t.ReclaimSlabs()
-	return false
+	if len(told) > 0 {
+		t.ReclaimSlabs()
+	}
+	for _, c := range told {
+		c.repeatLease() // after RECLAIM, or the writer would refill the empty slab
+	}
+	return len(w.places) > 0
 }

@@ -381,15 +381,25 @@ func (t *Table) freePlace(p yr.Place) {
 
 // SendFreed lets the lessee of a slab reuse a place in it.
 func (t *Table) SendFreed(lessee yr.ID, p yr.Place) {
+	if c := t.queueFreed(lessee, p); c != nil {
+		c.repeatLease()
+	}
+}
+
+// queueFreed leaves a waiting LEASE unanswered. It returns the lessee, unless that is gone or resuming.
+func (t *Table) queueFreed(lessee yr.ID, places ...yr.Place) *Client {
 	switch c := t.clients[lessee.Prefix()]; {
 	case c == nil:
 	case c.Resuming:
-		c.freedWhileResuming = append(c.freedWhileResuming, p)
+		c.freedWhileResuming = append(c.freedWhileResuming, places...)
 	default:
-		c.SendFreed(p)
+		for _, p := range places {
+			c.SendFreed(p)
+		}
 		c.freedSinceLease = true
-		c.repeatLease()
+		return c
 	}
+	return nil
 }
 
 // logError reports a violated invariant of the table.

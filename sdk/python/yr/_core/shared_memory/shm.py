@@ -213,6 +213,8 @@ class Memory:
         while True:
             lease = self._granted(size, wish, wait)
             if lease is None:
+                if self._reclaim:  # the caller would refill an empty slab before the background thread returns it
+                    self._arena.trim(everything=True)
                 return None
             segment, generation = lease["segment"], lease["generation"]
             try:
