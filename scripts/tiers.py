@@ -247,7 +247,8 @@ def more_steps() -> list[Step]:
 
 def long_steps() -> list[Step]:
     # One command for all folders would take longer than a command's timeout.
-    own_command, own_step = ("tasks", "conformance", "tenants", "languages"), ("installs", "released", "places")
+    own_command = ("tasks", "languages", "tenants", "cpp", "pools", "conformance")
+    own_step = ("installs", "released", "places")
     python = joined(
         "python-long",
         pytest("python-long", "-m", "long", *(f"--ignore=test/{folder}" for folder in own_command + own_step)),
