@@ -247,11 +247,13 @@ def more_steps() -> list[Step]:
 
 def long_steps() -> list[Step]:
     # One command for all folders would take longer than a command's timeout.
-    own_command = ("tasks", "languages", "tenants", "cpp", "pools", "conformance")
-    own_step = ("installs", "released", "places")
+    own_command, own_step = ("languages", "tenants", "cpp", "pools", "conformance"), ("installs", "released", "places")
+    left_out = [f"--ignore=test/{folder}" for folder in ("tasks", *own_command, *own_step)]
     python = joined(
         "python-long",
-        pytest("python-long", "-m", "long", *(f"--ignore=test/{folder}" for folder in own_command + own_step)),
+        pytest("python-long", "-m", "long", *left_out),
+        pytest("test/tasks from a to e", "-m", "long", "test/tasks", "--ignore-glob=*/tasks/test_[!a-e]*.py"),
+        pytest("test/tasks from f to z", "-m", "long", "test/tasks", "--ignore-glob=*/tasks/test_[a-e]*.py"),
         *(pytest(f"test/{folder}", "-m", "long", f"test/{folder}") for folder in own_command),
     )
     python = python.needing(
