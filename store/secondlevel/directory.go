@@ -154,25 +154,23 @@ func (d *directory) open(_ context.Context, slot yr.Slot, name string, version u
 	return f, nil
 }
 
-// emptyListings is how many listings must have no version before a key whose directory exists counts as absent.
-const emptyListings = 3
-
 // list repeats a listing that may be incomplete. Reading a directory is not atomic, so it can miss both a version that
 // is added meanwhile and the one which that version replaces. Versions are removed in ascending order, so no later one
 // has been removed if the last one listed still exists.
-func (d *directory) list(_ context.Context, slot yr.Slot, name string) ([]uint64, error) {
-	empty := 0
+func (d *directory) list(ctx context.Context, slot yr.Slot, name string) ([]uint64, error) {
+	dir := d.name(slot, name)
 	for range mostTries {
-		found, err := d.listOnce(d.name(slot, name))
+		found, err := d.listOnce(dir)
+		isComplete := false
+		if err == nil && len(found) == 0 {
+			found, isComplete, err = d.listUnchanged(ctx, dir)
+		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, nil
-		case err != nil:
-			return nil, err
+		case err != nil || isComplete:
+			return found, err
 		case len(found) == 0:
-			if empty++; empty == emptyListings {
-				return nil, nil
-			}
 			continue
 		}
 		if _, err := os.Lstat(d.file(slot, name, found[len(found)-1])); !errors.Is(err, fs.ErrNotExist) {
@@ -180,6 +178,34 @@ func (d *directory) list(_ context.Context, slot yr.Slot, name string) ([]uint64
 		}
 	}
 	return nil, errKeepsChanging
+}
+
+// Two changes of a directory that are this far apart get different times of modification.
+const (
+	fineTimeStep   = 20 * time.Millisecond // twice the longest tick of Linux
+	coarseTimeStep = 2 * time.Second       // for a file system that stores whole seconds
+)
+
+// listUnchanged also reports whether the directory has stayed the same during the listing.
+func (d *directory) listUnchanged(ctx context.Context, dir string) (found []uint64, isUnchanged bool, err error) {
+	before, err := os.Stat(dir)
+	if err != nil {
+		return nil, false, err
+	}
+	step := fineTimeStep
+	if before.ModTime().Nanosecond() == 0 {
+		step = coarseTimeStep
+	}
+	select {
+	case <-time.After(step):
+	case <-ctx.Done():
+		return nil, false, ctx.Err()
+	}
+	if found, err = d.listOnce(dir); err != nil {
+		return nil, false, err
+	}
+	after, err := os.Stat(dir)
+	return found, err == nil && after.ModTime().Equal(before.ModTime()), err
 }
 
 func (d *directory) listOnce(dir string) ([]uint64, error) {

@@ -73,10 +73,28 @@ func replacedDuringListings(t *testing.T, k Key, listings int) Level {
 
 func TestAKeyThatIsReplacedDuringAListingIsFound(t *testing.T) {
 	k := key("k")
-	reads(t, replacedDuringListings(t, k, emptyListings-1), k, 0, "value")
-	all, err := found(t, replacedDuringListings(t, k, emptyListings-1), k.Slot)
+	for _, listings := range []int{1, 2, 3, 10} {
+		reads(t, replacedDuringListings(t, k, listings), k, 0, "value")
+		all, err := found(t, replacedDuringListings(t, k, listings), k.Slot)
+		require.NoError(t, err)
+		require.Contains(t, all, k.Name)
+	}
+}
+
+func TestAKeyThatIsReplacedDuringEveryListingIsAnErrorAndNotAbsent(t *testing.T) {
+	k := key("k")
+	_, _, err := get(t, replacedDuringListings(t, k, 2*mostTries), k, 0)
+	require.ErrorContains(t, err, errKeepsChanging.Error())
+}
+
+func TestAKeyWhoseFirstVersionIsBeingWrittenIsAbsent(t *testing.T) {
+	l, err := directoryLevel(t.TempDir())
 	require.NoError(t, err)
-	require.Contains(t, all, k.Name)
+	staged, err := l.Stage(t.Context(), key("k"), 5, strings.NewReader("value"))
+	require.NoError(t, err)
+	defer staged.Discard()
+	_, _, err = get(t, l, key("k"), 0)
+	require.Equal(t, yr.ObjectNotFound, yr.CodeOf(err), "%v", err)
 }
 
 func TestAListingThatEndsWithARemovedVersionIsRepeated(t *testing.T) {
