@@ -9,6 +9,8 @@ export PATH := $(CURDIR)/build/tools/bin:$(CURDIR)/.venv/bin:$(PATH)
 
 PYTHON := .venv/bin/python
 WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w
+# With the settings of scripts/build.sh, whose compiled packages it then reuses.
+GO_TEST := CGO_ENABLED=0 go test -trimpath -vet=off
 
 # The last release. The tests upgrade a cluster from it.
 LAST_RELEASE := db4bfe2
@@ -162,13 +164,13 @@ test-arm64: ## the demo and the store's tests on arm64 with Linux 5.10 and pages
 .PHONY: test-ray
 test-ray: build ## the suites of Modin, Daft and Prefect, Ray's libraries, and generated programs, beside Ray (ONLY, SEED)
 	@scripts/setup.sh ray
-	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
+	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr $(GO_TEST) ./test -run TestRaysOwnClient -count=1
 	YR_SEED=$(SEED) build/tools/ray-suites/bin/python -m pytest -v -s --timeout 0 test/ray -k '$(ONLY)'
 
 .PHONY: test-s3
 test-s3: build ## code of functions from SeaweedFS, which it installs
 	@scripts/setup.sh seaweedfs
-	go test -c -o build/test-s3 ./test
+	$(GO_TEST) -c -o build/test-s3 ./test
 	cd test && YR_TEST_WEED=$(CURDIR)/build/tools/seaweedfs/bin/weed YR_BIN=$(CURDIR)/build/yr ../bench/offline.sh ../build/test-s3 -test.run TestCodeFromS3 -test.v
 
 .PHONY: test-spawn

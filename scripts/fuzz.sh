@@ -10,7 +10,7 @@ log=build/fuzz.log
 # fuzz PACKAGE TARGET: now and then the fuzzer reports that its own time is over as a failure. A real one names its input.
 fuzz() {
   echo "== $1 $2 ($time)"
-  go test "$1" -run '^$' -fuzz "^$2\$" -fuzztime "$time" 2>&1 | tee "$log" && return
+  CGO_ENABLED=0 go test "$1" -trimpath -vet=off -run '^$' -fuzz "^$2\$" -fuzztime "$time" 2>&1 | tee "$log" && return
   grep -q 'context deadline exceeded' "$log" && ! grep -qE 'Failing input|panic:' "$log"
 }
 

@@ -12,7 +12,7 @@ else
 
 # These targets try new seeds, unless SEED=n names one. A seed that fails is added to test/failed-seeds.txt.
 # The argument is the number of new seeds, which SEEDS=n changes.
-seeded = YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,$(1))) CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0
+seeded = YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,$(1))) $(GO_TEST) -count=1 -timeout 0
 
 .PHONY: soak-faults
 soak-faults: ## the default: keys, durable, sim, crashes, mixed, trees and operator, each also after a failure of the one before
@@ -24,12 +24,12 @@ soak-calls: build ## a million calls, 100 000 put and delete rounds: memory and 
 
 .PHONY: soak-ds
 soak-ds: build ## keys and streams under a mixed load for YR_SOAK_SECONDS (600): the daemon must stay as it was
-	YR_SOAK_SECONDS=$(or $(YR_SOAK_SECONDS),600) YR_BIN=$(CURDIR)/build/yr go test ./test -run TestMixedLoadOfTheDataSystem -count=1 -timeout 60m -v
+	YR_SOAK_SECONDS=$(or $(YR_SOAK_SECONDS),600) YR_BIN=$(CURDIR)/build/yr $(GO_TEST) ./test -run TestMixedLoadOfTheDataSystem -count=1 -timeout 60m -v
 
 .PHONY: soak-nodes
 soak-nodes: build $(RELEASED) ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
 	@scripts/setup.sh pebble
-	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) YR_BIN=$(CURDIR)/build/yr go test -tags long -count=1 -timeout 8h -v ./test/several
+	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) YR_BIN=$(CURDIR)/build/yr $(GO_TEST) -tags long -count=1 -timeout 8h -v ./test/several
 
 .PHONY: soak-keys
 soak-keys: setup ## the simulations of keys, of the homes of streams and of links, each with 200 seeds (SEEDS=n SEED=n)
@@ -59,7 +59,7 @@ soak-operator: build $(RELEASED) ## the manual's procedures in any order while m
 .PHONY: soak-values
 soak-values: build sdks ## generated types and values on every path between the languages, with 10 seeds (SEEDS=n SEED=n)
 	YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,10)) $(PYTHON) -m pytest test/languages/test_values.py -k generated
-	RAPID_CHECKS=20000 CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 ./pkg/portable
+	RAPID_CHECKS=20000 $(GO_TEST) -count=1 -timeout 0 ./pkg/portable
 
 .PHONY: soak-trees
 soak-trees: build ## generated trees of work on real nodes for MINUTES (20) (SEED=n; FAULTS=0: none; COVER=1: with coverage; PROGRAM=FILE)
