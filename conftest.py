@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import runpy
+import signal
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -32,6 +33,8 @@ def pytest_configure(config: pytest.Config) -> None:
     # Without cached bytecode, each of hundreds of drivers and nodes would compile the SDK.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False
+    # A shell's background job ignores SIGINT, which some tests send to themselves or to their children.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     if not config.option.markexpr and not os.environ.get("YR_LONG"):
         config.option.markexpr = "not long"
 

@@ -14,7 +14,6 @@ import json
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -68,18 +67,13 @@ def insert(setting: Setting, tree: Path) -> None:
     (tree / setting.file).write_text(text.replace(setting.after, setting.after + setting.inserted))
 
 
-def allow_ctrl_c() -> None:
-    """A shell's background job ignores SIGINT, which some tests send to themselves."""
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-
-
 def run(tree: Path, *command: str) -> str:
     """Run a suite at its everyday length, and return its output. The status 1 means that tests have failed."""
     env = {name: value for name, value in os.environ.items() if name not in ("YR_LONG", "PYTHONPATH", "PYTEST_ADDOPTS")}
     env.pop("YR_EDITION", None)  # a release's tests name their own edition, or none
     env.update(YR_BIN=str(tree / "build/yr"), YR_TEST_PYTHON=sys.executable, CGO_ENABLED="0")
     with open(tree / "output.log", "w") as log:
-        status = subprocess.run(command, cwd=tree, env=env, stdout=log, stderr=log, preexec_fn=allow_ctrl_c).returncode
+        status = subprocess.run(command, cwd=tree, env=env, stdout=log, stderr=log).returncode
     output = (tree / "output.log").read_text(errors="replace")
     assert status in (0, 1), f"the suite in {tree} ended with the status {status}:\n{output[-SHOWN:]}"
     return output
