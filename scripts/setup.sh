@@ -22,9 +22,9 @@
 #     client, IPython, Matplotlib and the files of Debian's nginx, sudo and ping, into build
 #   - with `scripts/setup.sh nvidia-hook`: NVIDIA's nvidia-cdi-hook, into build/tools
 #   - with `scripts/setup.sh nixl` and `mooncake`: those libraries without their dependencies, into build/tools
-#   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian, into build
+#   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian and Python 3.11, into build
 #   - with `scripts/setup.sh arm64`: Debian's mmdebstrap; the files of Debian 11's cross compiler, into build/tools; with
-#     `test-arm64`: also Debian's qemu and the tools that compile a kernel
+#     `test-arm64`: also Debian's qemu, the tools that compile a kernel, and Python 3.11
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh docs`: Zensical and mkdocstrings, which need Python 3.11, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
@@ -317,6 +317,7 @@ case ${1:-} in
     ;;
   qemu)
     need qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap
+    pythons 3.11
     if [ ! build/debian/disk -nt test/cgroup2/disk.sh ]; then
       say "installing Debian into build/debian"
       unshare --mount test/cgroup2/disk.sh build/debian
@@ -328,6 +329,7 @@ case ${1:-} in
     ;;
   test-arm64)
     scripts/setup.sh arm64
+    pythons 3.11
     need qemu-system-aarch64:qemu-system-arm aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu flex:flex bison:bison bc:bc \
       cpio:cpio xz:xz-utils
     ;;

@@ -26,7 +26,8 @@ root() {
     tar -xC "$work" --exclude='./dev/*' --exclude=./usr/share/{doc,locale,man}
   python3 -m pip install -q --disable-pip-version-check --no-compile --platform manylinux_2_28_aarch64 \
     --python-version 3.11 --only-binary :all: --target "$work/usr/lib/python3/dist-packages" numpy
-  python3 -m compileall -qq -x /tests/ "$work"/usr/lib/python3* # which would be slow in the guest
+  # Compiling would be slow in the guest, which reads only the bytecode of its own version of Python.
+  "$here/../../build/tools/python3.11/bin/python" -m compileall -qq -x /tests/ "$work"/usr/lib/python3*
   echo 'root:x:0:0::/root:/bin/bash' >"$work/etc/passwd"
   echo '127.0.0.1 localhost arm64' >"$work/etc/hosts"
   : >"$work/etc/resolv.conf"

@@ -8,7 +8,8 @@ trap 'rm -rf "$work"' EXIT
 site=$work/files/site
 mkdir -p "$site"
 cp -aL build/sandbox-client/* sdk/python/yr test/harness/node.py .venv/lib/*/site-packages/{pip,pytest,_pytest,py.py,pluggy*,iniconfig,packaging,pygments} "$site"
-.venv/bin/python -m compileall -qq "$site" # which would be slow in the guest
+# Compiling would be slow in the guest, which reads only the bytecode of its own version of Python.
+build/tools/python3.11/bin/python -m compileall -qq "$site"
 cp -a build/yr /bin/busybox test/cgroup2/* test/containers packaging configs docs/sandboxes.md "$work/files"
 echo "set -- ${*@Q}" >"$work/files/arguments"
 tar -C "$work/files" --mode=a+rX -cf "$work/files.tar" .
