@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"yr/master"
@@ -37,20 +38,31 @@ var (
 func (d *Daemon) handoverMarker() string { return filepath.Join(d.plan.Settings.DataDir, "handover") }
 
 // PrepareStop comes before Close when the node was asked to stop. It gives the queues of services to other nodes,
-// and makes Close hand over the keys.
+// lets those start the processes of this node's actors, and makes Close hand over the keys.
 func (d *Daemon) PrepareStop() {
 	d.stopping.Store(true)
-	d.handOverServices()
+	if _, err := os.Stat(d.plan.Dir.NoHandover()); err != nil && d.plan.Settings.Handover > 0 {
+		var preparing sync.WaitGroup
+		preparing.Go(d.handOverServices)
+		preparing.Go(d.warmUpActors)
+		preparing.Wait()
+	}
 	d.handOver()
+}
+
+// warmUpActors runs while the node's actors still answer, so that no call waits for a new process on another node.
+func (d *Daemon) warmUpActors() {
+	if virtual := d.actors.Load(); virtual != nil && d.client.Joined() {
+		ctx, cancel := context.WithTimeout(context.Background(), d.plan.Settings.Handover)
+		defer cancel()
+		virtual.WarmUpSuccessors(ctx)
+	}
 }
 
 // handOverServices runs first in a stop, while the node still answers and passes on requests.
 func (d *Daemon) handOverServices() {
 	s := &d.plan.Settings
-	if _, err := os.Stat(d.plan.Dir.NoHandover()); err == nil || d.services == nil || s.Handover == 0 {
-		return
-	}
-	if d.client.Joined() && slots.HasSuccessor(d.client.Slots(), s.NodeID) {
+	if d.services != nil && d.client.Joined() && slots.HasSuccessor(d.client.Slots(), s.NodeID) {
 		ctx, cancel := context.WithTimeout(context.Background(), min(s.Handover, servicesHandover))
 		defer cancel()
 		d.services.Owners().HandOverAll(ctx)

@@ -72,7 +72,7 @@ func (a *Actors) run(t *Turn, anywhere bool) (Outcome, error) {
 		if p.host != nil {
 			out, err = a.runLocal(p, t)
 		} else if m := c.nodes[p.Node]; anywhere && m != nil {
-			out, err = a.peers.relay(m, t)
+			out, err = a.peers.relay(a.running, m, t)
 		}
 		if !errors.Is(err, ErrBusy) {
 			return out, err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -81,7 +80,7 @@ func (a *Actors) membershipLoop() {
 // drainStep hands over the movable actors. The first step of a drain prepares the nodes that will receive them.
 func (a *Actors) drainStep(first bool) {
 	if first {
-		a.warmUp(a.movable())
+		a.warmUp(a.accepting, a.catalog.Load(), a.movable())
 	}
 	if a.opt.Draining() { // the drain may have been cancelled meanwhile
 		a.handOver()
@@ -119,11 +118,12 @@ func (a *Actors) leave(ctx context.Context) {
 }
 
 // movable returns the local activations that a node which is not draining could take over.
-func (a *Actors) movable() []*activation {
+func (a *Actors) movable() []*activation { return a.movableIn(a.catalog.Load()) }
+
+func (a *Actors) movableIn(c *catalog) []*activation {
 	a.mu.Lock()
 	all := slices.Collect(maps.Values(a.active))
 	a.mu.Unlock()
-	c := a.catalog.Load()
 	return slices.DeleteFunc(all, func(act *activation) bool {
 		t := c.types[yr.Actor{System: act.System, Name: act.typeName}]
 		if t == nil || act.pooled() || !t.Durable { // the state exists only in this node's memory
@@ -132,27 +132,6 @@ func (a *Actors) movable() []*activation {
 		m := c.choose(act.Actor, t)
 		return m == nil || m.Draining || m.Node == a.opt.Node
 	})
-}
-
-// warmUp starts class processes on the nodes that will receive the movable actors. The actors keep serving here in the meantime.
-func (a *Actors) warmUp(movable []*activation) {
-	type host struct {
-		*member
-		*Type
-	}
-	c, started := a.catalog.Load(), map[host]bool{}
-	var starting sync.WaitGroup
-	for _, act := range movable {
-		t := c.typeOf(act.Actor, act.typeName, "")
-		if t == nil || t.Code == nil {
-			continue
-		}
-		if m := c.choose(act.Actor, t); m != nil && !started[host{m, t}] {
-			started[host{m, t}] = true
-			starting.Go(func() { _, _ = a.peers.relay(m, &Turn{Message: Message{To: act.Actor}, Type: t}) }) // on failure, the first turn starts the process
-		}
-	}
-	starting.Wait()
 }
 
 // handOver closes the mailboxes of movable actors, and releases each actor once its mailbox is empty. Callers retry until then, which

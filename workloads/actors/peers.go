@@ -68,8 +68,8 @@ func (p *peers) forward(ctx context.Context, to *member, r *request) (reply, err
 	return resp.Reply, err
 }
 
-func (p *peers) relay(to *member, t *Turn) (Outcome, error) {
-	resp, err := p.call(p.a.running, to, t.To, 0, peerRequest{Turn: t, Type: t.Type.Name})
+func (p *peers) relay(ctx context.Context, to *member, t *Turn) (Outcome, error) {
+	resp, err := p.call(ctx, to, t.To, 0, peerRequest{Turn: t, Type: t.Type.Name})
 	if resp.Refused {
 		err = ErrBusy
 	}

@@ -18,7 +18,7 @@ func (a *Actors) rebalanceLoop() {
 	for a.opt.Rebalance > 0 && retry.Sleep(a.accepting, a.opt.Rebalance) {
 		misplaced := a.movable()
 		misplaced = misplaced[:min(len(misplaced), max(len(misplaced)/10, minReleases), maxReleases)]
-		a.warmUp(misplaced)
+		a.warmUp(a.accepting, a.catalog.Load(), misplaced)
 		for _, act := range misplaced {
 			act.releaseWhenIdle()
 		}
