@@ -168,7 +168,7 @@ func (in *instance) adoptOrStart(ctx context.Context, spec pool.Spec) (*host, er
 // tryTurn adopts an instance, or reports whether a new one may start.
 // It also holds back a release without once, while the trial of a release with once replaces it.
 func (in *instance) tryTurn(ctx context.Context, spec pool.Spec) (adopted *host, hasTurn bool) {
-	rev, timeout := in.revision, findTimeout
+	rev, timeout := in.revision, in.revision.s.findTimeout()
 	if rev.f.Service.Once {
 		timeout = recordsTimeout
 	}

@@ -24,7 +24,17 @@ const (
 	trialRevision = "trial"
 	// findTimeout limits the search for an instance to adopt. If the records are unavailable, a new instance is started instead.
 	findTimeout = 500 * time.Millisecond
+	// findTimeoutAfterHandover replaces it for so long after a handover. Instances are then running and the records have
+	// just answered, so even a slow search is quicker than a start.
+	findTimeoutAfterHandover = 5 * time.Second
 )
+
+func (s *Services) findTimeout() time.Duration {
+	if last := s.lastAcquired.Load(); last != nil && time.Since(*last) < findTimeoutAfterHandover {
+		return findTimeoutAfterHandover
+	}
+	return findTimeout
+}
 
 // metadata is what the next owner needs to adopt an instance.
 type metadata struct {
@@ -57,7 +67,7 @@ func (rev *revision) publish(ctx context.Context, h *host, spec pool.Spec, revis
 
 // adopt takes over a ready instance that has no current owner. It returns nil if there is none.
 func (rev *revision) adopt(ctx context.Context, spec pool.Spec) *host {
-	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	ctx, cancel := context.WithTimeout(ctx, rev.s.findTimeout())
 	defer cancel()
 	found, _ := rev.s.opt.Workers.Find(ctx, rev.group())
 	for _, r := range found {
@@ -72,6 +82,9 @@ func (rev *revision) adopt(ctx context.Context, spec pool.Spec) *host {
 			}
 			w.Release(true)
 		}
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		rev.s.opt.Log.Warn().Str("function", rev.f.URN).Msg("the search for a running instance has timed out")
 	}
 	return nil
 }

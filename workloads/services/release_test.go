@@ -103,6 +103,22 @@ func TestAFunctionHasOneOwnerAndItsMinimumMovesWhenThatStops(t *testing.T) {
 	})
 }
 
+func TestAfterAHandoverASlowNodeAdoptsTheRunningInstance(t *testing.T) {
+	onNode(t, func(t *testing.T, f *fixture) {
+		f.deploy(yr.Service{IdleTime: 300})
+		require.Equal(t, f.Name, f.Owners().Lookup(draft, time.Now()).Node)
+		before := f.call("")
+		other := f.cluster.Node("b")
+		f.Owners().HandOverAll(t.Context())
+		advance(5 * time.Second)
+		require.Empty(t, f.Views())
+
+		f.cluster.DelayReads(time.Second)
+		other.Owners().HandOverAll(t.Context()) // back, because only this node's router reaches the instance
+		require.Equal(t, before.instance, f.call("").instance)
+	})
+}
+
 func TestTheInstanceOfAFirstCheckGoesOnToServe(t *testing.T) {
 	onNode(t, func(t *testing.T, f *fixture) {
 		starts, code := 0, newRelease

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -65,6 +66,8 @@ type Services struct {
 	acquired chan struct{}  // a function was handed to this node
 	outcomes sync.Map       // *recentOutcomes by core.URN
 
+	lastAcquired atomic.Pointer[time.Time] // when a function was last handed to this node
+
 	mu       sync.Mutex // guards the fields below, and everything reachable from them
 	closed   bool
 	versions map[core.URN]*version
@@ -84,7 +87,7 @@ func New(opt Options) *Services {
 	s.owners = ownership.NewTable(opt.Member, ownership.TableOptions[core.URN]{
 		Prefix: "services/owners/", Name: func(u core.URN) string { return string(u.Tenant) + "/" + u.Name },
 		DrainBlocker: core.Remainder{What: "the queue of a service", Reason: "it moves when it has no sessions; `yr list services` shows which are here"},
-		Pinned:       s.hasSessions, OnAcquired: func() { signal(s.acquired) }, Network: opt.Owners,
+		Pinned:       s.hasSessions, OnAcquired: s.onAcquired, Network: opt.Owners,
 	})
 	s.workload = pool.Workload{Ctx: s.ctx, WG: &s.wg, Arbiter: &opt.Workers.Arbiter, Replace: true, Do: func(f func()) {
 		s.mu.Lock()
@@ -92,6 +95,11 @@ func New(opt Options) *Services {
 		f()
 	}}
 	return s
+}
+
+func (s *Services) onAcquired() {
+	s.lastAcquired.Store(new(time.Now()))
+	signal(s.acquired)
 }
 
 func signal(c chan struct{}) {

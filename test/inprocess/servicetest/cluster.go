@@ -9,10 +9,13 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/durable"
 	"yr/pkg/durable/engine"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
@@ -29,7 +32,9 @@ type Cluster struct {
 
 	t         testing.TB
 	code      sync.Map // Code by the handler's name
+	names     sync.Map // its keys are the nodes
 	listeners sync.Map // *inprocess.Listener by protocol and address
+	readDelay atomic.Int64
 }
 
 // Node is a master with its services.
@@ -80,7 +85,10 @@ func (c *Cluster) Node(name yr.Node) *Node {
 	n := &Node{Name: name, cluster: c, Registry: functions.New(functions.Options{Node: name, Records: c.Records})}
 	n.Agent = inprocess.Open(c.t, inprocess.Options{Name: name, Class: c.newHost})
 	c.open(n.Registry)
-	member := ownership.New(ownership.Options{Node: name, Address: string(name), Master: true, Records: c.Records})
+	c.names.Store(name, nil)
+	member := ownership.New(ownership.Options{
+		Node: name, Address: string(name), Master: true, Records: c.Records, Nodes: c.nodes,
+	})
 	c.open(member)
 	workers := pool.New(pool.Options{
 		Member: member, Agent: n.Agent, Network: c.Network(name, "workers"),
@@ -89,11 +97,32 @@ func (c *Cluster) Node(name yr.Node) *Node {
 	c.open(workers)
 	tunnels := c.Network(name, "apps")
 	n.Services = services.New(services.Options{
-		Member: member, Owners: c.Network(name, "owners"), Workers: workers, Registry: n.Registry, Records: c.Records,
-		Scale: scheduler.Scale, Tunnels: tunnels.Listener, Dial: tunnels.Dial,
+		Member: member, Owners: c.Network(name, "owners"), Workers: workers, Registry: n.Registry,
+		Records: slowRecords{c.Records, &c.readDelay}, Scale: scheduler.Scale, Tunnels: tunnels.Listener, Dial: tunnels.Dial,
 	})
 	c.open(n.Services)
 	return n
+}
+
+// DelayReads makes the services wait so long for each record that they read by its key.
+func (c *Cluster) DelayReads(d time.Duration) { c.readDelay.Store(int64(d)) }
+
+type slowRecords struct {
+	durable.Store
+	delay *atomic.Int64
+}
+
+func (r slowRecords) Get(ctx context.Context, key string) (durable.Record, bool, error) {
+	time.Sleep(time.Duration(r.delay.Load()))
+	return r.Store.Get(ctx, key)
+}
+
+func (c *Cluster) nodes(context.Context) (all []yr.NodeView, _ error) {
+	for name := range c.names.Range {
+		node, _ := name.(yr.Node)
+		all = append(all, yr.NodeView{ID: node, Address: string(node), State: yr.NodeReady})
+	}
+	return all, nil
 }
 
 func (c *Cluster) newHost(w *inprocess.Worker) inprocess.Instance {
