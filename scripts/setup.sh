@@ -516,6 +516,8 @@ case ${1:-} in
     if ! cmp -s test/llm/requirements.txt "$tools/llm/requirements.txt"; then
       say "installing test/llm/requirements.txt into build/tools"
       "$tools/llm/bin/python" -m pip install -q --disable-pip-version-check -r test/llm/requirements.txt
+      # Otherwise the first test that imports torch compiles it. A few of its files need a newer Python, and fail.
+      "$tools/llm/bin/python" -m compileall -qq -j 0 "$tools"/llm/lib/python3.11/site-packages || true
       cp test/llm/requirements.txt "$tools/llm/"
     fi
     if ! cmp -s test/llm/engines.txt "$tools/llm/engines.txt"; then
