@@ -234,9 +234,18 @@ func (l *locality) setOverdue(q *nodeQueue, overdue bool) {
 		delete(l.overdue, q)
 		l.overdueCount -= q.calls.Len()
 	}
+	if overdue && l.overdue[l.example] && outranks(q.calls.Peek(), l.example.calls.Peek()) {
+		l.example = q
+	}
+}
+
+// outranks compares the first calls of two queues, which may be nil.
+func outranks(c, other *calls.Call) bool {
+	return c != nil && (other == nil || c.Rank() > other.Rank())
 }
 
 // overdueCalls returns the number of calls in the queues that any node may serve, and the first call of one of them.
+// After a turn of all queues, that is the call with the highest rank.
 func (l *locality) overdueCalls() (count int, first *calls.Call) {
 	if l.overdue[l.example] && l.example.hasCalls() {
 		return l.overdueCount, l.example.calls.Peek()

@@ -385,7 +385,11 @@ func (p *pool) NewWorker() *Worker {
 func (p *pool) WantsWorkers() (int, *calls.Caller) {
 	count, c := p.locality.overdueCalls()
 	if p.queue.Len() > 0 && !p.table.throttled[p] {
-		count, c = count+p.queue.Len(), p.queue.Peek()
+		count += p.queue.Len()
+		// The deepest call decides, because only a call whose caller waits gets a worker on a full node.
+		if first := p.queue.Peek(); !outranks(c, first) {
+			c = first
+		}
 	}
 	if c == nil {
 		return 0, nil
