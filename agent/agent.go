@@ -476,12 +476,12 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 		a.refuse(c, err)
 		return
 	}
+	opened() // from here on the peer waits for the daemon
 	atOwnSocket := c.Local() && from.container == nil && from.tenant == ""
 	if atOwnSocket && hello.GetRole() == uint32(yr.RoleDriver) && a.opt.Lend != nil {
 		a.opt.Lend(hello)
 	}
 	a.awaitFunction(hello.GetFunction())
-	opened()
 	p := route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS, Limits: a.opt.Limiter != nil}
 	p.Tenant, p.ChecksIDs, p.Confinement = who.tenant, who.checksIDs, from.container
 	p.CallsActors = c.Local() && who.callsActors(hello)

@@ -208,6 +208,33 @@ func TestASessionMayBeSilentForLongerThanAHello(t *testing.T) {
 	require.Equal(t, wire.Pong, h.Type, "nothing else came, and nothing ended")
 }
 
+func TestTheDaemonsOwnWorkDoesNotCountAgainstTheTimeoutOfAHello(t *testing.T) {
+	preparing, prepared := make(chan struct{}), make(chan struct{})
+	_, socket := open(t, func(o *agent.Options) {
+		o.HelloTimeout = 200 * time.Millisecond
+		o.Lend = func(*wirepb.Hello) {
+			close(preparing)
+			<-prepared
+		}
+	})
+	var nc *net.UnixConn
+	for isRead := false; !isRead; { // on a busy machine, a hello itself can be late
+		nc = dial(t, socket, nil)
+		_, _ = nc.Write(hello(&wirepb.Hello{Token: "secret"}))
+		_, err := dial(t, socket, nil).Read(make([]byte, 1)) // a later connection times out
+		require.ErrorIs(t, err, io.EOF)
+		select {
+		case <-preparing:
+			isRead = true
+		default:
+		}
+	}
+	close(prepared)
+	h, _, _, err := read(nc)
+	require.NoError(t, err)
+	require.Equal(t, wire.Welcome, h.Type)
+}
+
 func TestAFullNodeSaysSo(t *testing.T) {
 	a, socket := open(t, func(o *agent.Options) { o.MaxSessions = 1 })
 	first, _ := join(t, socket)
