@@ -5,12 +5,15 @@ from __future__ import annotations
 import gc
 import random
 import signal
+import socket
 import sys
 import threading
 import time
+import warnings
 
 import pytest
 import yr
+from yr._core.transport.connection import connect_socket
 from yr.datasystem import KVClient
 
 LARGE = bytes(range(256)) * 8192
@@ -105,6 +108,20 @@ def test_a_time_limit_ends_a_step_and_nothing_else(connected, cluster, seed):
         signal.setitimer(signal.ITIMER_REAL, 0)
         signal.signal(signal.SIGALRM, before)
     assert all(step() for step in program.steps())
+
+
+def test_a_socket_that_an_interruption_has_left_open_closes_without_a_warning(tmp_path):
+    """Python would discard an exception that a signal handler raises while the warning is formatted."""
+    with socket.socket(socket.AF_UNIX) as server:
+        server.bind(str(tmp_path / "s"))
+        server.listen()
+        with warnings.catch_warnings(record=True) as warned:
+            warnings.simplefilter("always")
+            connect_socket(server.getsockname())
+        with server.accept()[0] as peer:
+            peer.settimeout(10)
+            assert peer.recv(1) == b""
+    assert [str(each.message) for each in warned] == []
 
 
 def test_destructors_may_ask_for_anything_at_any_moment(connected, cluster):

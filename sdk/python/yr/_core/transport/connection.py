@@ -38,9 +38,20 @@ class HungUp(ConnectionResetError):
         super().__init__(errno.ECONNRESET, "the daemon closed the connection")
 
 
+class _QuietSocket(socket.socket):
+    """A socket that closes without a ``ResourceWarning`` if an exception has left it to the garbage collector.
+
+    Python runs signal handlers while it formats that warning, and discards their exceptions, such as that of Ctrl-C.
+    """
+
+    __slots__ = ()
+    __del__ = socket.SocketType.close  # a C function
+
+
 def connect_socket(path: str) -> socket.socket:
     """Connect to the agent's Unix socket."""
-    sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    is_patched = socket.socket.__module__ != "socket"  # as by gevent
+    sock = (socket.socket if is_patched else _QuietSocket)(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         sock.settimeout(CONNECT_TIMEOUT)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SEND_BUFFER)
