@@ -61,8 +61,9 @@ func (fault event) explainsInTree(step tree.Step, e tree.Entry) bool {
 			work.Kind == tree.Job && has(commandTimedOut) || lockExpired
 	}
 	// A worker that is lost during the restart may spend a retry of a call that it had not begun (docs/faults.md).
-	// An instance is then lost, unless it is detached.
-	exitedMeanwhile := work.Exits && (work.Kind == tree.Call || instant(e.Ended) <= fault.ended)
+	// An instance is then lost, unless it is detached. Its calls fail when the recovery ends, which may be after the fault.
+	exitIsWithin := fault.began <= instant(e.Exited) && instant(e.Exited) <= fault.ended
+	exitedMeanwhile := work.Exits && (work.Kind == tree.Call || instant(e.Ended) <= fault.ended || exitIsWithin)
 	return has(slices.Concat(retryable, lostStream, []int{connectionLost, 4002, 9000})...) ||
 		exitedMeanwhile && has(instanceEnded, workerLost)
 }
@@ -98,6 +99,11 @@ func TestAFaultExplainsOnlyItsOwnErrorsOfATree(t *testing.T) {
 	failed := func(operation string, code int, at float64) tree.Entry {
 		return tree.Entry{Path: "/0", Operation: operation, Code: code, Began: at - 1, Ended: at}
 	}
+	lostAfterExit := func(at float64) tree.Entry {
+		e := failed("work", instanceEnded, 103)
+		e.Began, e.Exited = 98, at
+		return e
+	}
 	lock, expired := tree.Step{Lock: true}, failed("lock", 0, 101)
 	expired.Text = "the lock 'lock' was lost: it was not renewed in time"
 	for name, row := range map[string]struct {
@@ -113,6 +119,9 @@ func TestAFaultExplainsOnlyItsOwnErrorsOfATree(t *testing.T) {
 		"a full store after a crash":           {crashes, call, failed("work", 4202, 101), false},
 		"an instance that exits in a crash":    {crashes, instance, failed("work", instanceEnded, 101), true},
 		"an instance that exits after it":      {crashes, instance, failed("work", instanceEnded, 103), false},
+		"its calls fail after the crash":       {crashes, instance, lostAfterExit(101), true},
+		"the same, but it has exited before":   {crashes, instance, lostAfterExit(99), false},
+		"the same, but it has exited later":    {crashes, instance, lostAfterExit(102.5), false},
 		"a call in an outage":                  {silences, call, failed("work", 421002, 101), false},
 		"a key in an outage":                   {silences, durable, failed("read", 421002, 101), true},
 		"a lock that expires in an outage":     {silences, lock, expired, true},

@@ -68,6 +68,7 @@ def perform(at: Sequence[str], given: Any) -> Any:
             _stay(place, work.stays)
     if _copy_of(place) == 0 and int(stage) == work.more_stages and earlier < work.failures:
         if work.exits:
+            place.record("exits", exited=time.time())
             os._exit(EXIT_STATUS)
         raise ValueError(PLANNED)
     return data.encode(place, _combine(31, number, *results), work.output, work.views)

@@ -13,7 +13,7 @@ import (
 
 // An Entry is a line of the journal, to which all processes of a run append.
 type Entry struct {
-	Event string // "started", "ended", "error", "locked", "fault" or "done"
+	Event string // "started", "ended", "error", "exits", "locked", "fault" or "done"
 	Path  Path
 
 	Outcome string // of "ended"
@@ -23,6 +23,9 @@ type Entry struct {
 	Code         int    // 0 if the exception has none
 	Text         string
 	Began, Ended float64 // of the operation, in seconds since 1970
+
+	// Exited is the time of "exits". The Checker copies it to the later errors of that step.
+	Exited float64
 
 	Count, Fence int // of "locked": the counter after its increment, and the lock's fencing number
 }
@@ -80,6 +83,7 @@ type Checker struct {
 	abandoned []Path
 	starts    map[Path]int
 	ended     map[Path]bool
+	exited    map[Path]float64 // by step
 	lastLock  map[string]Entry // by tenant
 }
 
@@ -87,7 +91,7 @@ type Checker struct {
 func NewChecker(e Expectation) *Checker {
 	return &Checker{
 		Expectation: e, Excuses: func(Entry) bool { return false },
-		starts: map[Path]int{}, ended: map[Path]bool{}, lastLock: map[string]Entry{},
+		starts: map[Path]int{}, ended: map[Path]bool{}, exited: map[Path]float64{}, lastLock: map[string]Entry{},
 	}
 }
 
@@ -98,7 +102,10 @@ func (c *Checker) Check(e Entry) *Violation {
 		return c.started(e)
 	case "ended":
 		return c.checkOutcome(e)
+	case "exits":
+		c.exited[stepOf(e.Path)] = e.Exited
 	case "error":
+		e.Exited = c.exited[stepOf(e.Path)]
 		return c.checkError(e)
 	case "locked":
 		return c.locked(e)
@@ -148,9 +155,9 @@ func (c *Checker) checkOutcome(e Entry) *Violation {
 
 var copyOfPath = regexp.MustCompile(`(\.\d+\.\d+)$`)
 
-func (c *Checker) mayRefuse(p Path) bool {
-	return c.refusable[Path(copyOfPath.ReplaceAllString(string(p.planned()), ""))]
-}
+func stepOf(p Path) Path { return Path(copyOfPath.ReplaceAllString(string(p), "")) }
+
+func (c *Checker) mayRefuse(p Path) bool { return c.refusable[stepOf(p.planned())] }
 
 func (c *Checker) checkError(e Entry) *Violation {
 	if strings.Contains(e.Text, wrongResult) {
