@@ -29,7 +29,14 @@ type failure struct {
 }
 
 // A large program can match several rows. The first counts.
-var knownFaults []knownFault
+var knownFaults = []knownFault{
+	{"restart-ends-busy-instance", func(f failure) bool {
+		step, _ := f.At(f.Path)
+		isBusy := step.Start != nil && (step.Start.Stays == tree.Computing || step.Start.Stays == tree.Paused)
+		hasCrashed := slices.ContainsFunc(f.faults, func(e event) bool { return e.effect == crashes })
+		return f.Symptom == tree.Error && f.Code == instanceEnded && isBusy && step.Start.Kind == tree.Instance && hasCrashed
+	}},
+}
 
 // recognize returns the name of the known fault that a failure matches, or nothing.
 func recognize(f failure) string {
