@@ -152,6 +152,7 @@ func (t *Table) NewConstructor(s *Caller, id yr.ID, j *jobs.Job, target Construc
 	if int(m.GetNvals()) > c.deps.Len() {
 		return nil, yr.E("create "+m.GetName(), yr.ParamInvalid, "%d values but %d dependencies", m.GetNvals(), c.deps.Len())
 	}
+	t.objects.ExpectUnannounced(c.deps)
 	c.nvals, c.code = int32(m.GetNvals()), code.Retain() //nolint:gosec // checked above
 	if m.GetArgsBlob() {
 		c.flags = wire.ArgsBlob

@@ -55,6 +55,19 @@ func (t *Table) ExpectAll(ids wire.IDs) {
 	}
 }
 
+// ExpectUnannounced is ExpectAll for the unknown objects of this node. A resumed session repeats its CREATE frames
+// before it announces their arguments, which the previous daemon may never have read.
+func (t *Table) ExpectUnannounced(ids wire.IDs) {
+	if t.recovered == nil {
+		return
+	}
+	for _, id := range ids.List() {
+		if t.Get(id) == nil && !t.peers.IsRemote(id) && !t.handedOver(id) {
+			t.keepDuringRecovery(id)
+		}
+	}
+}
+
 // CloneReported copies results that wait for their call to be resent, and keeps the objects in them until recovery ends.
 func (t *Table) CloneReported(values ...wire.Value) []wire.Value {
 	for i := range values {

@@ -5,7 +5,7 @@ import sys
 import cloudpickle
 import pytest
 import yr
-from node import Node, until
+from node import Node, pause, until
 
 from .test_spill import TIMEOUT, node  # noqa: F401 (a fixture)
 
@@ -94,3 +94,13 @@ def test_an_instance_restarts_after_a_crash_with_an_object_that_only_its_constru
     assert read(handle) == b"x" * size
     yr.kill_instance(handle, restart=True)
     assert read(handle) == b"x" * size
+
+
+@pytest.mark.parametrize("size", [10, 300_000])
+def test_a_creation_that_the_crashed_daemon_has_not_read_finds_its_argument(node, size):  # noqa: F811
+    started, content = node(), b"x" * size
+    assert read(cell(yr.put(content))) == content  # The process has shared memory from now on.
+    pause(started.daemon())
+    handle = cell(yr.put(content))
+    started.crash()
+    assert read(handle) == content
